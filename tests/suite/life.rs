@@ -5,8 +5,9 @@ use std::fs;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
+use std::time::Duration;
 
-use crate::world::{World, assert_same, files_below, noise};
+use crate::world::{World, assert_same, files_below, noise, wait_for};
 
 /// Backs `source` up after `change`; the snapshot's id.
 fn back_up(world: &World, number: u64) -> String {
@@ -259,6 +260,8 @@ fn backups_forgetting_and_pruning_go_on_side_by_side() {
     thread::scope(|scope| {
         let backups: Vec<_> = hosts.iter().map(|name| scope.spawn(|| host(name))).collect();
         scope.spawn(|| {
+            // Before that, `prune` cannot tell a first backup from lost snapshots, and refuses.
+            wait_for("a first snapshot", Duration::from_secs(120), || !ids(&world).is_empty());
             while !is_over.load(Ordering::Acquire) {
                 let run = world.run(&["forget", "--keep-last", "1", "--force"]);
                 assert_eq!(run.status, Some(0), "{run:?}");
