@@ -694,7 +694,7 @@ fn a_degraded_backup_is_told_to_whoever_is_to_know_and_so_is_its_end() {
 }
 
 #[test]
-fn a_snapshot_that_one_replica_has_alone_is_told_until_it_is_copied_on_request() {
+fn a_snapshot_that_one_replica_has_alone_is_told_until_it_is_copied() {
     let world = Replicated::new();
     let (single, identity) = (world.path("a"), world.path("identity"));
     let (single, identity) = (single.to_str().unwrap(), identity.to_str().unwrap());
@@ -702,8 +702,8 @@ fn a_snapshot_that_one_replica_has_alone_is_told_until_it_is_copied_on_request()
     // All of the second backup is everywhere, whatever the one replica had already.
     let run = world.expect(6, &["backup", "sample"]);
     assert!(run.stderr.contains("1 snapshot is on fewer than 2 replicas"), "{run:?}");
-    let status = world.json(0, &["replica", "status", "--json"]);
-    assert!(!status["replicas"][0]["extra"].as_array().unwrap().is_empty(), "{status}");
+    let status = world.json(6, &["replica", "status", "--json"]);
+    assert!(!status["replicas"][1]["missing"].as_array().unwrap().is_empty(), "{status}");
     for lost in ["a", "b"] {
         world.lose(lost);
     }
@@ -712,8 +712,9 @@ fn a_snapshot_that_one_replica_has_alone_is_told_until_it_is_copied_on_request()
     for lost in ["a", "b"] {
         world.bring_back(lost);
     }
-    world.expect(0, &["replica", "sync", "--from", "a"]);
-    assert_eq!(world.objects("c"), world.objects("a"));
+    world.expect(0, &["replica", "sync"]);
+    world.expect(0, &["check", "--read-data", "--repo", "./c", "--identity", identity]);
+    assert_eq!(files_below(&world.path("c/snapshots")).len(), 2);
     world.expect(0, &["backup", "sample"]);
 }
 
@@ -721,14 +722,44 @@ fn a_snapshot_that_one_replica_has_alone_is_told_until_it_is_copied_on_request()
 fn a_sync_brings_nothing_back_that_the_others_have_deleted() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
-    let snapshot = world.objects("c").into_iter().find(|object| object.starts_with("snapshots")).unwrap();
-    for name in ["a", "b"] {
-        fs::remove_file(world.path(name).join(&snapshot)).unwrap();
-    }
+    world.lose("c");
+    world.run(&["rewrite", "latest", "--exclude", "large"]);
+    world.expect(6, &["prune", "--max-unused", "0%"]);
+    world.bring_back("c");
+    // Another machine has no queue that remembers the deletions.
     fs::remove_dir_all(world.path("state")).unwrap();
-    world.expect(0, &["replica", "sync"]);
-    assert!(!world.objects("a").contains(&snapshot) && !world.objects("b").contains(&snapshot));
-    assert!(world.objects("c").contains(&snapshot), "the last copy of anything stays");
+    let before = world.objects("a");
+    world.expect(0, &["replica", "sync", "--from", "c"]);
+    assert_eq!(world.objects("a"), before);
+    assert!(world.expect(0, &["replica", "status"]).stdout.contains("left for `lifeboat prune`"));
+    world.expect(0, &["replica", "remove", "c"]);
+    world.expect(0, &["check", "--read-data"]);
+    world.expect(0, &["prune"]);
+    assert_eq!(world.objects("c"), world.objects("a"));
+}
+
+#[test]
+fn a_sync_brings_back_what_most_replicas_have_lost() {
+    for folders in [&["snapshots"][..], &["packs"], &["index"], &["snapshots", "packs", "index"]] {
+        let world = Replicated::new();
+        world.expect(0, &["backup", "sample"]);
+        for (name, folder) in folders.iter().flat_map(|folder| [("a", folder), ("b", folder)]) {
+            fs::remove_dir_all(world.path(name).join(folder)).unwrap();
+        }
+        world.expect(6, &["replica", "status"]);
+        if folders != ["index"] {
+            assert!(world.expect(4, &["check"]).stdout.contains("`lifeboat replica sync`"));
+            world.lose("identity");
+            for command in ["status", "sync"] {
+                assert!(world.expect(6, &["replica", command]).stderr.contains("a maintainer's key"));
+            }
+            world.bring_back("identity");
+        }
+        world.expect(0, &["replica", "sync"]);
+        assert_eq!([world.objects("a"), world.objects("b")], [world.objects("c"), world.objects("c")]);
+        world.lose("c");
+        world.assert_restores("restored");
+    }
 }
 
 #[test]

@@ -19,7 +19,7 @@ pub enum Command {
     /// Show which replicas are reachable, and which objects each has or lacks
     ///
     /// Compares listings and sizes, which needs no key. Exit status 6 if a replica is down or behind, 4 if
-    /// copies differ.
+    /// copies differ. If too few replicas have an object, a maintainer's key tells whether it is needed.
     #[command(after_help = examples! {
         "lifeboat replica status --repo main":
             "Who is reachable, what does each have, and what has it missed?",
@@ -31,9 +31,11 @@ pub enum Command {
     /// Make replicas equal: catch up on what they missed, and copy what others have
     ///
     /// Needs no key, and can be interrupted and run again. Copies that differ stay as they are where only a
-    /// key can tell which is right: use --deep. Objects that the others have deleted are not restored: an
-    /// object on too few replicas stays where it is, and `replica status` lists it. A replica without a
-    /// repository is only filled if it is given by name, because it may be an unmounted disk.
+    /// key can tell which is right: use --deep. A replica without a repository is only filled if it is given
+    /// by name, because it may be an unmounted disk.
+    ///
+    /// If too few replicas have an object, the others have either lost or deleted it. Only then is a key
+    /// needed, a maintainer's: what snapshots need is copied back, and what `prune` has deleted is not.
     #[command(after_help = examples! {
         "lifeboat replica sync --repo main": "Bring every replica up to date.",
         "lifeboat replica sync offsite --repo main":
@@ -70,7 +72,7 @@ pub struct SyncArgs {
     #[arg(long)]
     pub deep: bool,
 
-    /// Also copy objects that only this replica has, because the others have lost and not deleted them
+    /// Also copy objects that only this replica has, if it is not known whether the others have lost them
     #[arg(long, value_name = "NAME")]
     pub from: Option<String>,
 }

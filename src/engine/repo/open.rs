@@ -184,29 +184,29 @@ impl Repository {
     /// Loads the index for reading. Packs that are missing or have a wrong size are ignored, so that a chunk
     /// that was stored again is read from its new place; damaged packs are used last.
     pub fn load_index(self) -> Result<IndexedRepository, OpenError> {
-        let (index, stored, damage) = self.look_around(false);
-        Ok(self.put_together(index?, &stored?, &HashSet::new(), damage).0)
+        Ok(self.survey_all()?.indexed)
+    }
+
+    /// Like [`Self::load_index`], with the packs that any replica has.
+    pub fn survey_all(self) -> Result<Survey, OpenError> {
+        self.survey_of(&HashSet::new(), false)
     }
 
     /// Loads the index for garbage collection, with all stored packs. Look-ups ignore `doomed` ones.
     pub fn survey(self, doomed: &HashSet<PackName>) -> Result<Survey, OpenError> {
         // As for backups, a pack on too few replicas does not count as stored.
-        let (index, stored, damage) = self.look_around(true);
+        self.survey_of(doomed, true)
+    }
+
+    /// Loads the index, the stored packs, and the known damage, in parallel.
+    fn survey_of(self, doomed: &HashSet<PackName>, surely: bool) -> Result<Survey, OpenError> {
+        let rest = || beside(|| damage::load(&self), || self.stored_packs(surely).map_err(OpenError::Store));
+        let (index, (damage, stored)) = beside(|| self.open_index(), rest);
         let (index, stored) = (index?, stored?);
         Ok(Survey { indexed: self.put_together(index, &stored, doomed, damage).0, stored })
     }
 
-    /// Loads the index, the stored packs, and the known damage, in parallel.
-    fn look_around(
-        &self,
-        surely: bool,
-    ) -> (Result<Index, OpenError>, Result<Stored, OpenError>, KnownDamage) {
-        let rest = || beside(|| damage::load(self), || self.stored_packs(surely).map_err(OpenError::Store));
-        let (index, (damage, stored)) = beside(|| self.open_index(), rest);
-        (index, stored, damage)
-    }
-
-    /// Combines the results of `look_around`. Look-ups will ignore missing packs and `excluded` ones. Also
+    /// Combines the index with the listing. Look-ups will ignore missing packs and `excluded` ones. Also
     /// returns the packs that should be stored but are not. Packs deleted by garbage collection do not count
     /// as lost, nor do those that nobody relies on.
     fn put_together(
@@ -308,9 +308,6 @@ impl Repository {
 
 /// A session, the index for it, and the packs that are lost or damaged.
 type Begun = (Session, IndexedRepository, Vec<PackName>);
-
-/// The packs in the store, with their lengths.
-type Stored = HashMap<PackName, u64>;
 
 /// Like [`Repository::history_dir`]. It belongs to the location, because a copy of the whole repository
 /// elsewhere has the same id, and lacks everything added here since, which is no attack.

@@ -83,10 +83,11 @@ fn counted(keys: &[String]) -> String {
     format::counted(keys.len() as u64, "object is", "objects are")
 }
 
-/// Objects of the replica number `at` that none of the others has.
+/// Objects of the replica number `at` that none of the others has, except garbage.
 fn only_at(comparison: &Comparison, at: usize, client: &Client) -> Result<Vec<String>, Failure> {
     let set = replicas::set_of(client)?;
-    let mut elsewhere = BTreeSet::new();
+    let garbage = comparison.replicas[at].garbage.iter();
+    let mut elsewhere: BTreeSet<Key> = garbage.filter_map(|key| Key::new(key.clone()).ok()).collect();
     for (other, one) in comparison.replicas.iter().enumerate() {
         if other != at && one.is_reachable {
             let listed = client

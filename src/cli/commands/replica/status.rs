@@ -4,10 +4,12 @@ use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::{Event, Monitor as _};
+use crate::base::role::Role;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
+use crate::maintain::minority;
 use crate::store::client::Client;
 use crate::store::replicas::compare::{Compared, Comparison};
 use crate::store::replicas::spec::ReplicaSpec;
@@ -82,6 +84,7 @@ pub fn status(context: &Context, is_deep: bool, figures: &mut Figures) -> Comman
                 bytes: one.is_reachable.then_some(one.bytes),
                 missing: one.is_reachable.then_some(one.missing.as_slice()),
                 extra: &one.extra,
+                garbage: &one.garbage,
                 unjudged: &one.unjudged,
                 different: &one.different,
                 unreadable: &one.unreadable,
@@ -117,14 +120,27 @@ pub fn compare(context: &Context, client: &Client, is_deep: bool) -> Result<Comp
     if interrupt.is_set() {
         return Err(Failure::new(ErrorKind::Interrupted, "interrupted while replicas were compared"));
     }
-    compared.ok_or_else(replicas::no_replicas)
+    let mut compared = compared.ok_or_else(replicas::no_replicas)?;
+    let extra = compared.extra();
+    if extra.iter().any(|key| minority::holds_data(key) || key.starts_with("index/")) {
+        let opened = opening::repository(context, None, Role::Maintainer);
+        match opened.and_then(|repository| Ok(minority::judge(&repository, &extra, interrupt)?)) {
+            Ok(ruling) => compared.settle(&ruling.needed, &ruling.garbage),
+            Err(failure) => context.output.warning(&format!(
+                "too few replicas have {}; it takes a maintainer's key to tell loss from deletion: {}",
+                format::counted(extra.len() as u64, "object", "objects"),
+                failure.message()
+            )),
+        }
+    }
+    Ok(compared)
 }
 
 /// The outcome of a command that finds these differences.
 pub fn outcome(comparison: &Comparison) -> Outcome {
     if comparison.replicas.iter().any(Compared::is_damaged) {
         Outcome::Told(ErrorKind::Damage)
-    } else if comparison.is_same() {
+    } else if comparison.is_same() && !comparison.extra().iter().any(|key| minority::holds_data(key)) {
         Outcome::Done
     } else {
         Outcome::Told(ErrorKind::Degraded)
@@ -189,6 +205,10 @@ pub fn told(comparison: &Comparison) -> String {
                 line(format!("{count} {what} ({}{more})", named.join(", ")));
             }
         }
+        if !one.garbage.is_empty() {
+            let count = format::counted(one.garbage.len() as u64, "object", "objects");
+            line(format!("{count} that no snapshot needs, left for `lifeboat prune` to delete"));
+        }
         if one.cold > 0 {
             line(format!("{} in cold storage not compared", format::counted(one.cold, "object", "objects")));
         }
@@ -196,7 +216,8 @@ pub fn told(comparison: &Comparison) -> String {
     let how = if comparison.is_deep { "contents compared" } else { "listings and sizes compared" };
     let has_extra = comparison.replicas.iter().any(|one| !one.extra.is_empty());
     if comparison.is_same() {
-        let rest = if has_extra { "apart from that, " } else { "" };
+        let has_garbage = comparison.replicas.iter().any(|one| !one.garbage.is_empty());
+        let rest = if has_extra || has_garbage { "apart from that, " } else { "" };
         text.push_str(&format!("{rest}all replicas are the same ({how})\n"));
     } else if comparison.replicas.iter().any(Compared::is_damaged) {
         text.push_str("`lifeboat replica sync --deep` replaces bad copies with good ones\n");

@@ -16,6 +16,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
 use crate::index::rows::PackRow;
+use crate::maintain::minority;
 use crate::repo::copies::{Verdict, verdict};
 use crate::repo::slots::removal;
 use crate::repo::spare;
@@ -123,16 +124,22 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
     let which: Vec<usize> = (0..members.len())
         .filter(|at| args.names.is_empty() || args.names.contains(&members[*at].spec.name))
         .collect();
-    let from = members.iter().position(|member| Some(&member.spec.name) == args.from.as_ref());
+    let compared = status::compare(context, client, false)?;
+    let from = compared.replicas.iter().filter(|one| Some(&one.name) == args.from.as_ref());
+    let asked = from.flat_map(|one| one.extra.iter().chain(&one.unjudged));
+    let also: BTreeSet<String> =
+        compared.replicas.iter().flat_map(|one| &one.missing).chain(asked).cloned().collect();
+    // Without a key, these may be the last copies of what the others have lost.
+    let is_sure = compared.extra().difference(&also).all(|key| !minority::holds_data(key));
     let interrupt = context.interrupt()?;
     let progress = context.output.progress();
     progress.event(Event::Stage("copying"));
     let filling = Filling { vouching: spare::VOUCHING, monitor: &progress, interrupt, until: None };
-    let filled = client.with_replicas(|set| set.sync(&which, from, &filling));
+    let filled = client.with_replicas(|set| set.sync(&which, &also, &filling));
     progress.finish();
     let synced = |(at, filled): (usize, Filled)| Synced {
         name: members[at].spec.name.clone(),
-        is_complete: filled.left_objects == 0 && filled.failures.is_empty() && !interrupt.is_set(),
+        is_complete: is_sure && filled.left_objects == 0 && filled.failures.is_empty() && !interrupt.is_set(),
         copied_objects: filled.copied_objects,
         copied_bytes: filled.copied_bytes,
         uncompared_objects: filled.uncompared_objects,

@@ -125,8 +125,8 @@ pub fn check(checking: &Checking<'_>, options: &CheckOptions) -> Result<CheckRep
         }
         None => None,
     };
-    if let Some(used) = &used {
-        thin::check_thin(checking, used, &mut findings)?;
+    if used.is_some() {
+        thin::check_thin(checking, &mut findings)?;
     }
     let may_mend = options.read_data == ReadData::All && !checking.is_past;
     let lacks_index = objects::check_strays(

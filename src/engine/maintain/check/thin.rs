@@ -1,38 +1,44 @@
-//! Finds packs that snapshots need and that fewer replicas have than must hold a write: they can be read, but
-//! the next lost replica may take them along.
+//! Finds snapshots and packs that fewer replicas have than must hold a write: they can be read, but the next
+//! lost replica may take them along.
 
-use std::collections::HashSet;
+use std::collections::BTreeSet;
 
-use crate::base::ids::PackName;
+use crate::base::error_kind::chain;
 use crate::maintain::check::Checking;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
-use crate::pack::reader::{pack_key, pack_name};
+use crate::maintain::minority;
 use crate::store::ObjectMeta;
+use crate::store::client::Client;
+use crate::store::error::StoreError;
 
-const ADVICE: &str = "`lifeboat replica status` names the replica that has it, and `lifeboat replica sync \
-                      --from` with that name copies it to the others";
+const ADVICE: &str = "`lifeboat replica sync` copies it to the others";
 
-/// `used` are the packs that snapshots need.
-pub fn check_thin(
-    checking: &Checking<'_>,
-    used: &HashSet<PackName>,
-    findings: &mut Findings,
-) -> Result<(), CheckError> {
-    let client = checking.repository.repository().client();
+pub fn check_thin(checking: &Checking<'_>, findings: &mut Findings) -> Result<(), CheckError> {
+    let repository = checking.repository.repository();
+    let client = repository.client();
     // One that is away may have them.
     if checking.is_past || client.store().replicas().is_none() || !client.away().is_empty() {
         return Ok(());
     }
-    let names = |listed: Vec<ObjectMeta>| -> HashSet<PackName> {
-        listed.iter().filter_map(|meta| pack_name(meta.key.as_str())).collect()
-    };
-    let (stored, there) = (names(client.list_stored("packs/")?), names(client.list("packs/")?));
-    let mut thin: Vec<&PackName> =
-        used.iter().filter(|pack| there.contains(pack) && !stored.contains(pack)).collect();
-    thin.sort_unstable();
-    for pack in thin {
-        findings.damage("pack-thin", pack_key(pack), "too few replicas have it", ADVICE);
+    let thin = thin_objects(client)?;
+    if thin.is_empty() {
+        return Ok(());
+    }
+    match minority::judge(repository, &thin, checking.interrupt) {
+        // Listed again, because a backup may just have been writing them.
+        Ok(ruling) => ruling.needed.intersection(&thin_objects(client)?).for_each(|key| {
+            let code = if key.starts_with("packs/") { "pack-thin" } else { "snapshot-thin" };
+            findings.damage(code, key, "too few replicas have it", ADVICE);
+        }),
+        Err(error) => findings.unchecked(format!("objects on too few replicas: {}", chain(&error))),
     }
     Ok(())
+}
+
+fn thin_objects(client: &Client) -> Result<BTreeSet<String>, StoreError> {
+    let keys = |listed: Vec<ObjectMeta>| -> BTreeSet<String> {
+        listed.iter().map(|meta| meta.key.to_string()).filter(|key| minority::holds_data(key)).collect()
+    };
+    Ok(&keys(client.list("")?) - &keys(client.list_stored("")?))
 }

@@ -28,6 +28,8 @@ pub struct Compared {
     pub missing: Vec<String>,
     /// Objects that are on too few replicas: deleted on the others, lost there, or never acknowledged.
     pub extra: Vec<String>,
+    /// Objects that the others have deleted, or that nothing needs.
+    pub garbage: Vec<String>,
     /// Objects that cannot be judged while other replicas do not answer.
     pub unjudged: Vec<String>,
     /// Objects whose size, or in a deep comparison contents, differ from most copies.
@@ -46,6 +48,21 @@ pub struct Comparison {
 }
 
 impl Comparison {
+    /// The objects that are on too few replicas.
+    pub fn extra(&self) -> BTreeSet<String> {
+        self.replicas.iter().flat_map(|one| &one.extra).cloned().collect()
+    }
+
+    /// Sorts out the extra objects that are known to be `needed` or `garbage`.
+    pub fn settle(&mut self, needed: &BTreeSet<String>, garbage: &BTreeSet<String>) {
+        for one in self.replicas.iter_mut().filter(|one| one.is_reachable) {
+            let extra: BTreeSet<String> = one.extra.drain(..).collect();
+            one.missing.extend(needed - &extra);
+            one.garbage.extend(garbage & &extra);
+            one.extra.extend(&(&extra - needed) - garbage);
+        }
+    }
+
     /// Whether every replica has the whole repository. Leftovers of deletions do no harm.
     pub fn is_same(&self) -> bool {
         let same = |one: &Compared| one.is_reachable && one.missing.is_empty() && !one.is_damaged();
@@ -84,10 +101,10 @@ pub(super) enum Standing {
 }
 
 impl Census {
-    /// Judges an object with these `holders`; whatever the replica `from` has is live.
-    pub fn judge(&self, set: &Set, holders: &[(usize, u64)], from: Option<usize>) -> Standing {
+    /// Judges an object with these `holders`.
+    pub fn judge(&self, set: &Set, holders: &[(usize, u64)]) -> Standing {
         let required = holders.iter().filter(|(at, _)| set.members[*at].is_required()).count();
-        if set.is_live(required, self.empty) || holders.iter().any(|(at, _)| Some(*at) == from) {
+        if set.is_live(required, self.empty) {
             Standing::Live
         } else if set.is_live(required + self.away, self.empty) {
             Standing::Unjudged
@@ -148,7 +165,7 @@ impl Set {
         }
         let mut live: BTreeMap<&Key, &Vec<(usize, u64)>> = BTreeMap::new();
         for (key, holders) in &census.holders {
-            let standing = census.judge(self, holders, None);
+            let standing = census.judge(self, holders);
             if standing == Standing::Extra {
                 holders.iter().for_each(|(at, _)| compared.replicas[*at].extra.push(key.to_string()));
                 continue;

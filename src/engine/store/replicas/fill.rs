@@ -1,11 +1,12 @@
 //! Brings replicas up to date: works off their queues, and copies objects that listings show to be missing.
 //!
-//! An object that too few replicas have was deleted on the others, and is not restored.
+//! An object that too few replicas have may have been deleted on the others, and is only copied on request.
 //!
 //! Nothing is decrypted: bodies are copied as they are, so a damaged one looks like any other. Therefore an
 //! object is copied only if two replicas have the same (or only one has any), and a copy that differs is
 //! replaced only by one that is known to be right. It can be interrupted and repeated at any time.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -97,11 +98,11 @@ impl Set {
         filled
     }
 
-    /// Makes the replicas `which` equal to the others. Objects that only `from` has count as well.
+    /// Makes the replicas `which` equal to the others. The objects `also` count however few have them.
     pub async fn sync(
         self: &Arc<Self>,
         which: &[usize],
-        from: Option<usize>,
+        also: &BTreeSet<String>,
         filling: &Filling<'_>,
     ) -> Vec<Filled> {
         let mut done = Vec::new();
@@ -121,7 +122,8 @@ impl Set {
                 if own == usual {
                     continue;
                 }
-                match census.judge(self, holders, from) {
+                let is_wanted = also.contains(key.as_str());
+                match if is_wanted { Standing::Live } else { census.judge(self, holders) } {
                     Standing::Live => keys.push((rank(key), key.clone(), usual.unwrap_or(0))),
                     Standing::Unjudged => unjudged += 1,
                     Standing::Extra => {}

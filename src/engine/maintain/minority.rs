@@ -1,0 +1,103 @@
+//! Judges objects that too few replicas have: did the others lose them, or were they deleted on purpose?
+//!
+//! Listings cannot tell, and the two need opposite answers: what was lost must be copied back, and what
+//! `prune` deleted while a replica was away must not. The signed records and the snapshots' trees can.
+
+use std::collections::{BTreeSet, HashSet};
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::ids::PackName;
+use crate::base::monitor::{Interrupt, Silent};
+use crate::index::segment::{segment_key, segment_name};
+use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect::mark::{Choice, mark};
+use crate::pack::reader::{pack_key, pack_name};
+use crate::repo::open::{Repository, Survey};
+use crate::repo::session::SESSIONS_PREFIX;
+use crate::repo::snapshot::{self, Snapshot, snapshot_key};
+use crate::repo::visible::Visibility;
+use crate::repo::{epoch_store, spare};
+
+/// Keys of objects. One that cannot be judged is in neither set.
+#[derive(Clone, Debug, Default)]
+pub struct Ruling {
+    pub needed: BTreeSet<String>,
+    pub garbage: BTreeSet<String>,
+}
+
+impl Ruling {
+    fn add(&mut self, key: String, is_needed: bool) {
+        if is_needed { &mut self.needed } else { &mut self.garbage }.insert(key);
+    }
+}
+
+/// Whether a snapshot may be lost with the object `key`.
+pub fn holds_data(key: &str) -> bool {
+    pack_name(key).is_some() || snapshot::parse_key(key).is_some()
+}
+
+/// Judges the objects `keys`; needs a maintainer's key. Reads all trees if there are packs among them.
+pub fn judge(
+    repository: &Repository,
+    keys: &BTreeSet<String>,
+    interrupt: &Interrupt,
+) -> Result<Ruling, CollectError> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let visibility = Visibility::read(client, keyring)?;
+    let listed =
+        snapshot::list_all(client, keyring).map_err(|error| CollectError::Snapshots(error.into()))?;
+    let (mut ruling, mut valid, mut shown) = (Ruling::default(), HashSet::new(), Vec::new());
+    let mut knows_all = true;
+    for entry in listed {
+        let is_valid = match &entry.snapshot {
+            Ok(snapshot) => visibility.counts(snapshot),
+            Err(_) => !visibility.decisions.is_forgotten(&entry.id),
+        };
+        knows_all &= entry.snapshot.is_ok() || !is_valid;
+        ruling.add(snapshot_key(&entry.host, &entry.id), is_valid);
+        valid.extend(is_valid.then_some(entry.id));
+        // Forgotten ones too: they can be brought back.
+        shown.extend(entry.snapshot.ok().filter(|_| is_valid));
+    }
+    let spent = visibility.decisions.spent(&valid);
+    let is_spent = |key: &&String| {
+        let key = spare::original_of(key).unwrap_or(key);
+        key.starts_with(SESSIONS_PREFIX)
+            || epoch_store::is_spent(key, &visibility.epoch)
+            || spent.iter().any(|one| one.as_str() == key)
+    };
+    ruling.garbage.extend(keys.iter().filter(is_spent).cloned());
+    if keys.iter().any(|key| pack_name(key).is_some() || segment_name(key).is_some()) {
+        let survey = repository.clone().survey_all()?;
+        let packs: HashSet<PackName> = keys.iter().filter_map(|key| pack_name(key)).collect();
+        let needed = needed_packs(&survey, &shown, &packs, &visibility, interrupt)?.filter(|_| knows_all);
+        // Garbage is cheap and data is not: in a damaged repository, every pack counts as needed.
+        let mut needed = needed.unwrap_or_else(|| survey.stored.keys().copied().collect());
+        packs.iter().for_each(|pack| ruling.add(pack_key(pack), needed.contains(pack)));
+        let index = survey.indexed.index();
+        let (few, others): (HashSet<_>, HashSet<_>) =
+            index.segments().into_iter().partition(|name| keys.contains(&segment_key(name)));
+        needed = &needed - &index.described_in(&others);
+        for name in few {
+            ruling.add(segment_key(&name), !index.described_in(&[name].into()).is_disjoint(&needed));
+        }
+    }
+    Ok(Ruling { needed: &ruling.needed & keys, garbage: &ruling.garbage & keys })
+}
+
+/// The packs that `snapshots` need, with as few of `avoided` as possible; `None` if a snapshot is damaged.
+fn needed_packs(
+    survey: &Survey,
+    snapshots: &[Snapshot],
+    avoided: &HashSet<PackName>,
+    visibility: &Visibility,
+    interrupt: &Interrupt,
+) -> Result<Option<HashSet<PackName>>, CollectError> {
+    let revoked = visibility.epoch.revoked.iter().map(|key| key.0).collect();
+    let choice = Choice { condemned: avoided, doomed: &HashSet::new(), revoked };
+    match mark(survey, snapshots, &choice, &Silent, interrupt) {
+        Ok(marked) => Ok(Some(marked.needed.into_keys().collect())),
+        Err(error) if error.kind() == ErrorKind::Damage => Ok(None),
+        Err(error) => Err(error),
+    }
+}
