@@ -2,7 +2,9 @@
 //! backups.
 
 use std::fs;
+use std::io::Write as _;
 use std::path::Path;
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
@@ -170,6 +172,8 @@ fn a_second_machine_with_the_host_name_pushes_nothing_out_until_the_first_was_si
         };
         run("first", &["backup", "source", "--time", days]);
         run("second", &["backup", "source"]);
+        run("second", &["forget", "--keep-last", "1"]);
+        assert_eq!(ids(&world).len(), 2, "the first may only be switched off");
         run("second", &["forget", "--keep-last", "1", "--force"]);
         assert_eq!(ids(&world).len(), left, "{days}");
     }
@@ -332,4 +336,60 @@ fn repacking_frees_what_lies_between_needed_data() {
     assert_eq!(check.status, Some(0), "{check:?}");
     assert_eq!(world.restore(&source, "out", &[]).status, Some(0));
     assert_same(&source, &world.path("out"));
+}
+
+#[test]
+fn new_snapshots_are_the_newest_after_the_repository_has_moved_or_the_machine_was_rolled_back() {
+    for has_moved in [true, false] {
+        let world = World::new();
+        back_up(&world, 1);
+        let copied = Command::new("cp").arg("-a").args([world.path("state"), world.path("then")]).status();
+        assert!(copied.unwrap().success());
+        (2..6).for_each(|number| drop(back_up(&world, number)));
+        assert_eq!(world.run(&["forget", "--keep-last", "1", "--prune"]).status, Some(0));
+        let repo = if has_moved { "./moved" } else { "./repo" };
+        fs::rename(world.path("repo"), world.path(repo)).unwrap();
+        if !has_moved {
+            fs::remove_dir_all(world.path("state")).unwrap();
+            fs::rename(world.path("then"), world.path("state")).unwrap();
+        }
+        fs::write(world.path("source/new"), "new").unwrap();
+        for words in [&["backup", "source"][..], &["forget", "--keep-last", "1"]] {
+            assert_eq!(world.run(&[words, &["--repo", repo]].concat()).status, Some(0));
+        }
+        let file = format!("latest:{}", world.path("source/new").display());
+        assert_eq!(world.run(&["cat", &file, "--repo", repo]).stdout, "new", "moved: {has_moved}");
+    }
+}
+
+#[test]
+fn a_long_backup_that_is_forgotten_while_prune_waits_leaves_no_gap() {
+    let world = World::new();
+    let first = back_up(&world, 1);
+    back_up(&world, 2);
+    let mut slow = world.command(&["backup", "--stdin", "--json"]);
+    let mut slow = slow.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    // More than a pipe holds, so the backup has begun afterwards.
+    slow.stdin.as_mut().unwrap().write_all(&noise(4 << 20, 9)).unwrap();
+    assert_eq!(world.run(&["forget", &first]).status, Some(0));
+    assert_eq!(world.json(&["prune", "--json"])["ending"], "waits");
+    back_up(&world, 3);
+    let slow: serde_json::Value = serde_json::from_slice(&slow.wait_with_output().unwrap().stdout).unwrap();
+    back_up(&world, 4);
+    for words in [&["forget", slow["snapshot"].as_str().unwrap()][..], &["prune"], &["check"], &["prune"]] {
+        let run = world.run(words);
+        assert_eq!(run.status, Some(0), "{words:?} {run:?}");
+    }
+}
+
+#[test]
+fn a_new_machine_notices_that_all_snapshots_are_gone() {
+    let world = World::new();
+    assert_eq!(world.run(&["check"]).status, Some(0));
+    back_up(&world, 1);
+    ["repo/snapshots", "state"].iter().for_each(|name| fs::remove_dir_all(world.path(name)).unwrap());
+    let run = world.run(&["check"]);
+    assert!(run.status == Some(4) && run.stdout.contains("damage; nothing can be restored"), "{run:?}");
+    let run = world.run(&["check", "--accept", "snapshots/"]);
+    assert!(run.status == Some(0) && run.stdout.contains("1 accepted finding remains"), "{run:?}");
 }

@@ -129,7 +129,16 @@ impl Chain {
         let head = std::fs::read(&path).ok().and_then(|bytes| Head::decode(&bytes));
         let listed = client.list(&format!("snapshots/{name}/")).map_err(ChainError::Store)?;
         let newest = newest_link(client, &listed, head.as_ref())?;
-        let count = listed.len() as u64;
+        // A machine that was restored, or finds its repository in a new place, does not know how far it had
+        // counted, and may not be able to read it. The store's clock, in milliseconds, is ahead of any count.
+        let millis = |time: Timestamp| {
+            u64::try_from(time.seconds)
+                .ok()?
+                .checked_mul(1000)?
+                .checked_add(u64::from(time.nanos / 1_000_000))
+        };
+        let times = listed.iter().filter_map(|meta| millis(meta.modified?));
+        let count = times.fold(listed.len() as u64, u64::max);
         let finished = head.as_ref().and_then(|head| head.finished);
         let has = |id: &SnapshotId| listed.iter().any(|meta| id_of(meta) == Some(*id));
         let (sequence, previous) = match (head, newest) {

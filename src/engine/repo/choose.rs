@@ -111,7 +111,10 @@ impl Shelf {
             |is_meant: &dyn Fn(&Snapshot) -> bool| candidates.iter().rposition(|snapshot| is_meant(snapshot));
         let found = match &name.base {
             Base::Id(digits) => return self.by_id(digits, &candidates, name, &asked()),
-            Base::Latest => newest(&|snapshot| !misdated.contains(&snapshot.id)).or(newest(&|_| true)),
+            Base::Latest => {
+                let by_date = newest(&|snapshot| !misdated.contains(&snapshot.id)).or(newest(&|_| true));
+                by_date.inspect(|at| bring_slow_ones_forward(&mut candidates, *at))
+            }
             Base::Time(text) => {
                 let time = moment::parse(text, now)
                     .map_err(|why| SnapshotError::Time { spec: text.clone(), why })?;
@@ -174,7 +177,7 @@ impl Shelf {
     /// The shortest lasting name of `snapshot`: `latest` of its job, or the beginning of its id.
     pub fn name_of(&self, snapshot: &Snapshot) -> String {
         let is_own = |other: &&Snapshot| host_of(other) == host_of(snapshot) && other.job == snapshot.job;
-        let newest = self.snapshots.iter().rfind(is_own);
+        let newest = self.snapshots.iter().rfind(is_own).map(|newest| self.made_last(newest));
         let name =
             SnapshotName { host: Some(host_of(snapshot)), job: snapshot.job.clone(), ..SnapshotName::LATEST };
         // Some names of jobs cannot be typed this way.
@@ -193,7 +196,14 @@ impl Shelf {
         let is_misdated = |snapshot: &&Snapshot| misdated.contains(&snapshot.id);
         let (last, first): (Vec<&Snapshot>, Vec<&Snapshot>) = all.into_iter().rev().partition(is_misdated);
         let mut seen = HashSet::new();
-        first.into_iter().chain(last).filter(|snapshot| seen.insert(series(snapshot))).collect()
+        let by_date = first.into_iter().chain(last).filter(|snapshot| seen.insert(series(snapshot)));
+        by_date.map(|snapshot| self.made_last(snapshot)).collect()
+    }
+
+    /// The last snapshot that a slow clock has dated before `newest`; otherwise `newest` itself.
+    fn made_last<'a>(&'a self, newest: &'a Snapshot) -> &'a Snapshot {
+        let later = self.snapshots.iter().filter(|one| is_slow(one, newest));
+        later.max_by_key(|one| one.sequence).unwrap_or(newest)
     }
 
     /// Warnings about the dates of snapshots that `newest_of_each` skips, or has to take.
@@ -334,6 +344,24 @@ fn misdated(candidates: &[&Snapshot], now: Timestamp) -> HashSet<SnapshotId> {
         }
     }
     found
+}
+
+/// Whether `one` was made after `other`, by the same machine and job, when its clock showed an earlier time.
+fn is_slow(one: &Snapshot, other: &Snapshot) -> bool {
+    let is_original = |one: &Snapshot| one.origin.is_none() && one.replaces.is_none();
+    one.finished < other.time.min(other.finished)
+        && one.sequence > other.sequence
+        && is_original(one)
+        && is_original(other)
+        && one.machine.is_some()
+        && one.machine == other.machine
+        && series(one) == series(other)
+}
+
+/// Moves snapshots that a slow clock has dated before the one at `newest` behind it, up to that index.
+fn bring_slow_ones_forward(candidates: &mut [&Snapshot], newest: usize) {
+    let by_date = candidates[newest];
+    candidates[..=newest].sort_by_key(|one| is_slow(one, by_date).then_some(one.sequence));
 }
 
 fn is_far_ahead(snapshot: &Snapshot, now: Timestamp) -> bool {

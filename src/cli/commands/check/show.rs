@@ -70,7 +70,15 @@ pub fn tell(context: &Context, report: &CheckReport, away: &[&str]) -> CommandRe
     } else if !context.output.quiet {
         let away =
             if away.is_empty() { String::new() } else { format!("; not compared: {}", away.join(", ")) };
-        let _ = writeln!(text, "no damage found{}\n{looked}", escape::text(&away));
+        let verdict = match report.findings.iter().filter(|one| one.severity == Severity::Accepted).count() {
+            0 => "no damage found".to_owned(),
+            count => {
+                let count =
+                    format::counted(count as u64, "accepted finding remains", "accepted findings remain");
+                format!("no new damage found; {count} (-v shows what is lost)")
+            }
+        };
+        let _ = writeln!(text, "{verdict}{}\n{looked}", escape::text(&away));
     }
     context.output.text(&text)
 }

@@ -17,12 +17,15 @@ use crate::repo::chain;
 use crate::repo::damage::KnownDamage;
 use crate::repo::snapshot::{self, Snapshot, SnapshotError, host_for_key, snapshot_key};
 use crate::repo::visible::Visibility;
+use crate::text::format;
 
 const DAMAGED_ADVICE: &str = "restore the object from another copy of the repository if there is one; \
                               the files may still be in the packs, and other snapshots are not affected";
 const CHAIN_ADVICE: &str = "if nobody removed it on purpose, find out who can delete or replace objects \
                             in the store, and restore the object from another copy";
 
+const NONE_ADVICE: &str = "if a backup has ever finished, put `snapshots/` back from another copy; \
+                           otherwise run `lifeboat backup` again";
 const HEAD_ADVICE: &str = "an older state of the repository may have been put in its place: find out who \
                            can do that; if you removed the snapshot on purpose, accept that with \
                            `--accept` and the object's name";
@@ -79,10 +82,16 @@ pub fn check_snapshots(
         findings.loses_snapshot(finding, &id.to_string());
     }
     for (host, links) in &hosts {
-        let (has_damaged, settled) = (damaged_hosts.contains(host), visibility.epoch.settled);
-        check_chain(host, links, has_damaged, settled, checking.repository.damage(), findings);
+        let has_damaged = damaged_hosts.contains(host);
+        check_chain(host, links, has_damaged, &visibility, checking.repository.damage(), findings);
     }
     check_heads(checking, &hosts, &damaged_hosts, &visibility, findings);
+    let is_idle = findings.counts.sessions == 0 && visibility.epoch.doomed.is_none();
+    if hosts.is_empty() && damaged_hosts.is_empty() && is_idle && !published.described.is_empty() {
+        let what = "the repository has data, but no snapshot";
+        let finding = findings.damage("no-snapshot", "snapshots/", what, NONE_ADVICE);
+        findings.explain(finding, "nothing can be restored");
+    }
     check_lone_sessions(&published.sessions, &hosts, findings);
     let mut snapshots: Vec<Snapshot> = hosts.into_values().flatten().map(|link| link.snapshot).collect();
     snapshots.retain(|snapshot| visibility.shows(snapshot));
@@ -106,10 +115,12 @@ fn check_segments_of(snapshot: &Snapshot, sessions: &Sessions, key: &str, findin
 }
 
 /// Snapshots of one host whose predecessor is lost; `links` are all that are stored, with their hashes.
-pub fn gaps<'a>(links: &[(&'a Snapshot, ObjectHash)], settled: u64) -> Vec<&'a Snapshot> {
+pub fn gaps<'a>(links: &[(&'a Snapshot, ObjectHash)], visibility: &Visibility) -> Vec<&'a Snapshot> {
+    let (settled, ledger) = (visibility.epoch.settled, &visibility.ledger);
+    let is_recorded = |one: &Snapshot| one.epoch < settled || settled > 0 && ledger.contains(&one.id);
     // Those since the last collection: the first of them may follow one that the collection has deleted. Its
     // number does not tell, because several machines may have the host's name, and each counts its own.
-    let since = || links.iter().filter(|(snapshot, _)| snapshot.epoch >= settled);
+    let since = || links.iter().filter(|(snapshot, _)| !is_recorded(snapshot));
     let all: HashSet<ObjectHash> = links.iter().map(|(_, hash)| *hash).collect();
     let recent: HashSet<ObjectHash> = since().map(|(_, hash)| *hash).collect();
     let begins = since().filter(|(snapshot, _)| snapshot.previous.is_none_or(|hash| !recent.contains(&hash)));
@@ -123,7 +134,7 @@ fn check_chain(
     host: &str,
     links: &[Link],
     has_damaged: bool,
-    settled: u64,
+    visibility: &Visibility,
     known: &KnownDamage,
     findings: &mut Findings,
 ) {
@@ -133,10 +144,11 @@ fn check_chain(
     }
     // A damaged snapshot may be the missing link, and is already reported.
     let chain: Vec<(&Snapshot, ObjectHash)> = links.iter().map(|link| (&link.snapshot, link.hash)).collect();
-    for snapshot in gaps(&chain, settled).into_iter().filter(|_| !has_damaged) {
+    for snapshot in gaps(&chain, visibility).into_iter().filter(|_| !has_damaged) {
         let key = snapshot_key(&host_for_key(host), &snapshot.id);
         let what = format!("the snapshot of host {host} before it is gone or was replaced");
-        let more = lost_since(known.accepted.get(&format!("chain-gap {key}")), links, settled);
+        let more =
+            lost_since(known.accepted.get(&format!("chain-gap {key}")), links, visibility.epoch.settled);
         let finding = findings.damage("chain-gap", key, what.clone(), CHAIN_ADVICE);
         if more.is_empty() {
             findings.explain(finding, "the missing snapshot cannot be restored; the others can");
@@ -213,8 +225,9 @@ fn check_lone_sessions(sessions: &Sessions, hosts: &BTreeMap<String, Vec<Link>>,
     let lone = sessions.keys().filter(|id| !committed.contains(id)).count();
     if lone > 0 {
         findings.remark(format!(
-            "{lone} sessions published segments and have no readable snapshot: backups that are running, \
-             that were interrupted (the next one uses their data), or whose snapshots were removed"
+            "{} stored data without a readable snapshot: still running, interrupted (the next backup uses \
+             the data), or removed since",
+            format::counted(lone as u64, "backup has", "backups have")
         ));
     }
 }

@@ -193,6 +193,9 @@ impl CheckReport {
         ];
         let lost = parts.iter().filter(|(count, ..)| *count > 0);
         let lost: Vec<String> = lost.map(|(count, one, many)| format::counted(*count, one, many)).collect();
+        if lost.is_empty() && self.findings.iter().any(|one| one.code == "no-snapshot") {
+            return "nothing can be restored".into();
+        }
         if lost.is_empty() { "no file loses contents".into() } else { lost.join(", ") }
     }
 

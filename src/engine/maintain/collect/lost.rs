@@ -28,10 +28,9 @@ pub fn refuse(
     }
     let has_damaged = |host: &str| listed.iter().any(|entry| entry.host == host && entry.snapshot.is_err());
     let ledger = gone.iter().map(|id| format!("snapshot-missing snapshot {id}"));
-    let settled = visibility.epoch.settled;
     let chains = hosts.iter().filter(|(host, _)| !has_damaged(host)).flat_map(|(host, links)| {
         let key = |after: &Snapshot| format!("chain-gap {}", snapshot_key(&host_for_key(host), &after.id));
-        gaps(links, settled).into_iter().map(key).collect::<Vec<String>>()
+        gaps(links, visibility).into_iter().map(key).collect::<Vec<String>>()
     });
     let mut lost: Vec<String> = ledger.chain(chains).collect();
     if !lost.is_empty() {

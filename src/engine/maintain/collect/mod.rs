@@ -144,6 +144,8 @@ struct Live {
     visibility: Visibility,
     /// The visible ones, sorted by id.
     snapshots: Vec<Snapshot>,
+    /// Those that are forgotten, and not void yet.
+    forgotten: Vec<Snapshot>,
     /// The number of stored ones that are forgotten or void.
     hidden: usize,
 }
@@ -206,20 +208,21 @@ impl Run<'_> {
         if let Some((key, what)) = visibility.decisions.damaged.first() {
             return Err(CollectError::Decision { key: key.to_string(), what: what.clone() });
         }
-        let (mut snapshots, mut hidden) = (Vec::new(), 0);
+        let (mut snapshots, mut forgotten) = (Vec::new(), Vec::new());
         let listed =
             snapshot::list_all(client, keyring).map_err(|error| CollectError::Snapshots(Box::new(error)))?;
         lost::refuse(repository, &listed, &visibility)?;
+        let stored = listed.len();
         for entry in listed {
             match entry.snapshot {
-                _ if visibility.decisions.is_forgotten(&entry.id) => hidden += 1,
                 Ok(snapshot) if visibility.shows(&snapshot) => snapshots.push(snapshot),
-                Ok(_) => hidden += 1,
+                Ok(snapshot) => forgotten.extend(visibility.counts(&snapshot).then_some(snapshot)),
+                Err(_) if visibility.decisions.is_forgotten(&entry.id) => {}
                 Err(source) => return Err(CollectError::Snapshot { id: entry.id, source: Box::new(source) }),
             }
         }
         snapshots.sort_unstable_by_key(|snapshot| snapshot.id);
-        Ok(Live { visibility, snapshots, hidden })
+        Ok(Live { visibility, hidden: stored - snapshots.len(), snapshots, forgotten })
     }
 
     /// Determines the packs that the snapshots in `live` need. Trees that `before` has read are not reread.
@@ -339,13 +342,10 @@ impl Run<'_> {
             return Ok(true);
         }
         let client = self.around.repository.client();
-        let revoked = &newest.epoch.revoked;
-        let needs_ledger = |snapshot: &&Snapshot| {
-            snapshot.epoch < newest.epoch.floor
-                || snapshot.signer.as_ref().is_some_and(|signer| revoked.contains(&signer.public_key))
-        };
-        let accepted: Vec<[u8; 16]> =
-            live.snapshots.iter().filter(needs_ledger).map(|snapshot| snapshot.id.0).collect();
+        // Later snapshots are valid without the ledger. It names them so that their loss is noticed, and the
+        // gaps that this collection leaves before them are not taken for one.
+        let later = live.forgotten.iter().filter(|snapshot| snapshot.epoch >= newest.epoch.floor);
+        let accepted: Vec<[u8; 16]> = live.snapshots.iter().chain(later).map(|one| one.id.0).collect();
         let doomed = doomed.into_iter().map(|name| name.0).collect();
         let (ledger, doomed) = client.beside(
             || epoch_store::write_list(client, newest.next, accepted.clone()),

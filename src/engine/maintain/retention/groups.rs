@@ -16,6 +16,7 @@ use crate::maintain::retention::{Candidate, Policy, Verdict, judge};
 use crate::repo::choose::host_of;
 use crate::repo::config::RepositoryId;
 use crate::repo::snapshot::{Origin, Snapshot};
+use crate::repo::twins;
 use crate::repo::visible::Visibility;
 
 /// The snapshots of one group, from old to new.
@@ -102,6 +103,20 @@ impl Group {
         self.snapshots.iter().filter(is_current).map(of).collect()
     }
 
+    /// The last snapshot of each machine that seems to have been replaced: it may only be switched off.
+    /// Machines that made a single snapshot, as containers do, are left out.
+    fn last_of_earlier_machines(&self) -> impl Iterator<Item = SnapshotId> {
+        let mut seen: Vec<&str> = Vec::new();
+        self.snapshots.iter().rev().filter_map(move |snapshot| {
+            let machine = snapshot.machine.as_ref()?;
+            if seen.iter().any(|id| twins::is_same(id, &machine.id)) {
+                return None;
+            }
+            seen.push(&machine.id);
+            (seen.len() > 1 && machine.since.seconds != snapshot.time.seconds).then_some(snapshot.id)
+        })
+    }
+
     /// The decision about each snapshot; all stay if there is an `objection`.
     pub fn judge(
         &self,
@@ -114,6 +129,12 @@ impl Group {
         if let Some(objection) = objection {
             for verdict in verdicts.iter_mut().filter(|verdict| verdict.is_forgotten) {
                 *verdict = Verdict { is_forgotten: false, why: objection.to_owned(), id: verdict.id };
+            }
+        }
+        for id in self.last_of_earlier_machines().filter(|_| !policy.heeds_no_loss) {
+            for verdict in verdicts.iter_mut().filter(|verdict| verdict.id == id && verdict.is_forgotten) {
+                let why = "the last of another machine with this name; if that is gone, forget it by its id";
+                *verdict = Verdict { id, is_forgotten: false, why: why.into() };
             }
         }
         // Another version stays as long as the one that takes its place, for that may have been a mistake.

@@ -143,3 +143,14 @@ fn the_newest_of_each_job_is_the_one_that_latest_means() {
     assert_eq!(warnings.len(), 2, "{warnings:?}");
     assert!(warnings[0].contains("04040404") && warnings[1].contains("skipped 02020202"), "{warnings:?}");
 }
+
+#[test]
+fn latest_is_what_a_machine_made_last_even_if_its_clock_was_slow() {
+    let machine = Some(crate::repo::twins::Machine { id: "aaaa".into(), since: Timestamp::default() });
+    let made = |number, days| Snapshot { machine: machine.clone(), ..snapshot(number, "web1", None, days) };
+    // The date of the last one was chosen.
+    let shelf =
+        shelf(vec![made(1, -3), made(2, -2), made(3, -400), Snapshot { finished: NOW, ..made(4, -9) }]);
+    let found = ["latest", "latest~1"].map(|name| number(&shelf, name, &Filter::default()).unwrap());
+    assert_eq!((found, shelf.newest_of_each(NOW)[0].sequence), ([3, 2], 3));
+}
