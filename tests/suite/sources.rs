@@ -305,22 +305,23 @@ fn a_disk_that_is_not_mounted_for_many_nights_keeps_its_last_snapshot() {
 }
 
 #[test]
-fn a_disk_that_is_missing_below_a_source_is_told_of_once_and_never_emptied() {
+fn a_disk_that_is_missing_below_a_source_is_told_of_every_night_and_never_emptied() {
     let world = World::new();
     let script = "mkdir -p s/data s/empty; echo own > s/own
         mount -t tmpfs none s/data; echo precious > s/data/thesis; mount -t tmpfs none s/empty
         $LB backup s; umount s/data s/empty
-        $LB backup s || echo missing $?; $LB backup s && echo known
+        $LB backup s || echo missing $?; echo log > s/data/log; $LB backup s || echo still $?
         mount -t tmpfs none s/data; echo precious > s/data/thesis
         for path in s s/data; do
             $LB restore latest:$PWD/$path --in-place --delete >&2 || echo spared $?; cat s/data/thesis
         done
-        $LB backup s && echo whole; $LB restore latest:$PWD/s/data --in-place --delete >&2 && echo restored";
+        $LB backup s && echo whole; $LB restore latest:$PWD/s/data --in-place --delete >&2 && echo restored
+        umount s/data; $LB backup s || echo again $?; $LB backup s --force && $LB backup s && echo known";
     let Some(run) = among_mounts(&world, script) else { return };
-    let expected = "missing 3 known spared 3 precious spared 3 precious whole restored";
+    let expected = "missing 3 still 3 spared 3 precious spared 3 precious whole restored again 3 known";
     let words: Vec<&str> = run.stdout.split_whitespace().collect();
     assert_eq!(words.join(" "), expected, "{run:?}");
-    assert_eq!(run.stderr.matches("is it mounted?").count(), 1, "{run:?}");
+    assert_eq!(run.stderr.matches("is it mounted?").count(), 3, "{run:?}");
 }
 
 #[test]

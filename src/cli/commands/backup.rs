@@ -59,9 +59,9 @@ const RESTARTS_MAX: usize = 5;
 /// Every given path is backed up, even if it is left out of another: `backup -x / /home` includes both disks.
 /// If a path is a symbolic link, only the link is saved, with a warning if it leads to a directory; add a
 /// slash (`/data/`) to back up that directory. Of a disk, a pipe or a socket only the name is saved, with a
-/// warning: use --stdin for its contents. A path, or a mount point below one, that is empty and was not at
-/// the previous backup is reported once, with exit status 3, because its disk may not be mounted. The
-/// repository itself is never backed up.
+/// warning: use --stdin for its contents. A path that is empty and was not at the previous backup is reported
+/// once, with exit status 3. A disk that is no longer mounted is reported every time, until it is back or
+/// --force is given. The repository itself is never backed up.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat backup /etc /home --repo /backup/repo": "Back up two directories.",
@@ -199,6 +199,7 @@ pub struct ReadingArgs {
     ///
     /// This finds changes that left no trace in a file's metadata. It does not verify the repository:
     /// `lifeboat check --read-data` does, and the next backup stores again any data that it finds damaged.
+    /// It also stops the warnings about disks that are no longer mounted.
     #[arg(long)]
     pub force: bool,
 

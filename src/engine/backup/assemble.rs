@@ -36,6 +36,7 @@ use crate::text::format;
 
 /// Start of the reason given for a directory whose disk may be missing.
 const EMPTIED: &str = "it is empty and had";
+const UNMOUNTED: &str = "the disk that earlier backups found here is missing";
 
 /// The parts of the pipeline that the assembler works with.
 pub struct Surroundings<'e, 'c> {
@@ -267,8 +268,9 @@ impl<'c> Assembler<'_, '_, 'c> {
             Next::Take => {}
             Next::Enter(ticket) => match self.around.walk.take(&ticket) {
                 Ok(mut scanned) => {
-                    let lacks_mount = old.is_some_and(|old| old.key.is_mount_root()) && !key.is_mount_root();
-                    self.doubt_emptiness(&mut scanned, &path, old, is_source || lacks_mount);
+                    if !self.miss_mount(&mut scanned, &path, old, key) {
+                        self.doubt_emptiness(&mut scanned, &path, old, is_source);
+                    }
                     return Ok(Some(self.enter(scanned, Some(slot), path, old_line)));
                 }
                 Err(error) => self.closed_dir(slot, path, &listed, error, is_source)?,
@@ -284,7 +286,37 @@ impl<'c> Assembler<'_, '_, 'c> {
         Ok(None)
     }
 
-    /// Warns about a source or mount point that is empty now and was not at the previous backup: most often
+    /// Reports a directory whose disk is not mounted any more, whatever was written there since, and returns
+    /// true. Every backup repeats it until the disk is back, or `--force` says that it is gone on purpose.
+    fn miss_mount(
+        &self,
+        scanned: &mut Scanned,
+        path: &[u8],
+        old: Option<EntryRecord<'_>>,
+        key: StatKey,
+    ) -> bool {
+        let Some(old) = old.filter(|_| !key.is_mount_root() && !self.around.options.force) else {
+            return false;
+        };
+        let is_missing = if old.key.is_mount_root() {
+            let before = self.around.catalogue.and_then(|catalogue| catalogue.directory(path));
+            // A sandbox, such as systemd's, mounts directories on themselves.
+            let is_other = old.key.ino() != key.ino() || scanned.is_bare();
+            is_other && before.is_some_and(|before| before.entry_count > 0)
+        } else {
+            // Searching is much cheaper than decoding every directory's line.
+            str::from_utf8(old.stored).is_ok_and(|line| line.contains(UNMOUNTED))
+                && decode_entry(old.stored, 1).is_ok_and(|old| old.fault.as_deref() == Some(UNMOUNTED))
+        };
+        if is_missing {
+            let advice = "is it mounted? If it is gone on purpose, back up once with --force";
+            self.around.notes.lose(path, &format!("{UNMOUNTED}; {advice}"));
+            scanned.doubt = Some(UNMOUNTED.into());
+        }
+        is_missing
+    }
+
+    /// Warns about a source that is empty now and was not at the previous backup: most often
     /// its disk is not mounted. It warns once, because the next backup compares with this one. But every
     /// snapshot records it while the directory stays empty, so that no restore empties the disk, and the last
     /// snapshot that has its files counts as the last complete one.
@@ -293,7 +325,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         scanned: &mut Scanned,
         path: &[u8],
         old: Option<EntryRecord<'_>>,
-        may_lack_disk: bool,
+        is_source: bool,
     ) {
         if !scanned.is_bare() {
             return;
@@ -307,7 +339,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             if scanned.doubt.is_some() {
                 self.around.notes.miss(path);
             }
-        } else if may_lack_disk {
+        } else if is_source {
             let had = format::counted(directory.entry_count as u64, "entry", "entries");
             let what = format!("{EMPTIED} {had} at the previous backup");
             self.around.notes.lose(path, &format!("{what}; is it mounted?"));
