@@ -44,6 +44,11 @@ fn stock_age_zstd_and_python_restore_a_whole_snapshot() {
     std::os::unix::fs::FileExt::write_all_at(&sparse, b"end", (3 << 20) - 3).unwrap();
     drop(sparse);
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
+    // A repository that has lived: one newer snapshot is collected, and one is forgotten.
+    for words in ["backup identity", "forget latest --prune", "backup identity", "forget latest"] {
+        assert_eq!(world.run(&words.split(' ').collect::<Vec<_>>()).status, Some(0), "{words}");
+    }
+    fs::write(&world.objects("decisions")[0], "damaged").unwrap();
     let out = world.path("out");
     recover(&world.path("repo"), &world.path("identity"), &out);
     assert_same(&source, &out.join(source.strip_prefix("/").unwrap()));
