@@ -305,16 +305,16 @@ fn a_sync_copies_what_was_acknowledged_and_not_what_the_others_deleted() {
     memories[1].delete_now(&key("snapshots/h/forgotten")).unwrap();
     memories[1].delete_now(&key("snapshots/h/kept")).unwrap();
     let interrupt = Interrupt::default();
-    let sync = |from| {
+    let sync = |also| {
         let filling = Filling { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until: None };
-        client.with_replicas(|set| set.sync(&[0, 1, 2], from, &filling)).unwrap();
+        client.with_replicas(|set| set.sync(&[0, 1, 2], &also, &filling)).unwrap();
         memories.iter().map(MemoryStore::len).collect::<Vec<_>>()
     };
-    assert_eq!(sync(None), [2, 2, 3]);
+    assert_eq!(sync([].into()), [2, 2, 3]);
     let compared = client.with_replicas(|set| set.compare(false, &Silent, &interrupt)).unwrap();
     assert!(compared.is_same(), "{compared:?}");
     assert_eq!(compared.replicas[2].extra, ["snapshots/h/forgotten"]);
-    assert_eq!(sync(Some(2)), [3, 3, 3], "unless somebody says that it was lost");
+    assert_eq!(sync(compared.extra()), [3, 3, 3], "unless somebody says that it was lost");
 }
 
 #[test]
