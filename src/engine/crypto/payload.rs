@@ -40,40 +40,25 @@ impl PayloadKey {
         LessSafeKey::new(UnboundKey::new(&CHACHA20_POLY1305, self.0.expose()).expect("a key of 32 bytes"))
     }
 
-    /// Encrypts the concatenated `parts`, and appends the payload to `sealed`.
-    pub fn seal(&self, parts: &[&[u8]], sealed: &mut Vec<u8>) {
-        let cipher = self.cipher();
-        let mut left: usize = parts.iter().map(|part| part.len()).sum();
-        // Reserved at once, because growing would leave plaintext behind in the old memory.
-        sealed.reserve_exact(Layout::sealed_len(left));
-        let mut parts = parts.iter();
-        let mut part: &[u8] = &[];
-        let mut piece = 0;
-        loop {
-            let piece_start = sealed.len();
-            let mut wanted = left.min(PIECE_LEN);
-            left -= wanted;
-            while wanted > 0 {
-                if part.is_empty() {
-                    // `wanted` never exceeds the remaining length, so there is another part.
-                    part = parts.next().expect("another part");
-                    continue;
-                }
-                let (taken, rest) = part.split_at(part.len().min(wanted));
-                sealed.extend_from_slice(taken);
-                wanted -= taken.len();
-                part = rest;
-            }
+    /// Replaces the plaintext in `object` by `header` and the payload.
+    pub fn seal(&self, header: &[u8], object: &mut Vec<u8>) {
+        let (cipher, len) = (self.cipher(), object.len());
+        object.resize(header.len() + Layout::sealed_len(len), 0);
+        let pieces = len.div_ceil(PIECE_LEN).max(1);
+        // From the end, so that no piece is moved over one that is still to come.
+        for piece in (0..pieces).rev() {
+            let plain = piece * PIECE_LEN..len.min((piece + 1) * PIECE_LEN);
+            let start = header.len() + piece * SEALED_PIECE_LEN;
+            let end = start + plain.len();
+            object.copy_within(plain, start);
+            let nonce = nonce(piece as u64, piece + 1 == pieces);
             let tag = cipher
-                .seal_in_place_separate_tag(nonce(piece, left == 0), Aad::empty(), &mut sealed[piece_start..])
+                .seal_in_place_separate_tag(nonce, Aad::empty(), &mut object[start..end])
                 // ring refuses inputs of 256 GiB or more; a piece has 64 KiB.
                 .expect("a piece within the cipher's bound");
-            sealed.extend_from_slice(tag.as_ref());
-            if left == 0 {
-                return;
-            }
-            piece += 1;
+            object[end..end + TAG_LEN].copy_from_slice(tag.as_ref());
         }
+        object[..header.len()].copy_from_slice(header);
     }
 
     /// The plaintext `range` from `sealed`, which is exactly the pieces that cover it.

@@ -121,8 +121,10 @@ impl fmt::Debug for SlotRecipient {
 }
 
 fn seal_to(recipient: &dyn age::Recipient, plaintext: &[u8]) -> Result<Vec<u8>, CryptoError> {
-    let mut sealed = Vec::with_capacity(1024 + Layout::sealed_len(plaintext.len()));
-    let payload_key = header::write_any(recipient, &mut sealed)?;
-    payload_key.seal(&[plaintext], &mut sealed);
+    let mut header = Vec::new();
+    let payload_key = header::write_any(recipient, &mut header)?;
+    let mut sealed = Vec::with_capacity(header.len() + Layout::sealed_len(plaintext.len()));
+    sealed.extend_from_slice(plaintext);
+    payload_key.seal(&header, &mut sealed);
     Ok(sealed)
 }

@@ -24,16 +24,17 @@ pub fn sealed_len(plaintext_len: usize) -> usize {
 
 /// Encrypts `plaintext` for one recipient.
 pub fn seal(recipient: &Recipient, plaintext: &[u8]) -> Result<Vec<u8>, CryptoError> {
-    seal_parts(recipient, &[plaintext])
+    // Reserved at once, because growing would leave plaintext behind in the old memory.
+    let mut object = recycle::take(sealed_len(plaintext.len()));
+    object.extend_from_slice(plaintext);
+    seal_in_place(recipient, object)
 }
 
-/// Encrypts the concatenated `parts` for one recipient; each byte is copied once, into its final place.
-pub fn seal_parts(recipient: &Recipient, parts: &[&[u8]]) -> Result<Vec<u8>, CryptoError> {
-    let plaintext_len = parts.iter().map(|part| part.len()).sum();
-    let mut sealed = recycle::take(sealed_len(plaintext_len));
-    let payload_key = header::write_x25519(recipient, &mut sealed)?;
-    payload_key.seal(parts, &mut sealed);
-    Ok(sealed)
+/// Encrypts `object` for one recipient, without more memory if it has room for [`sealed_len`] bytes.
+pub fn seal_in_place(recipient: &Recipient, mut object: Vec<u8>) -> Result<Vec<u8>, CryptoError> {
+    let mut header = Vec::new();
+    header::write_x25519(recipient, &mut header)?.seal(&header, &mut object);
+    Ok(object)
 }
 
 /// The whole plaintext of a sealed object.
@@ -129,8 +130,7 @@ mod tests {
     use std::slice::from_ref;
 
     use super::{
-        SEALED_HEADER_MAX, X25519_HEADER_LEN, expected_sealed_range, open, open_header, seal, seal_parts,
-        sealed_len,
+        SEALED_HEADER_MAX, X25519_HEADER_LEN, expected_sealed_range, open, open_header, seal, sealed_len,
     };
     use crate::base::hex;
     use crate::base::secret::SecretText;
@@ -174,28 +174,6 @@ mod tests {
             let prefix = &sealed[..sealed.len().min(SEALED_HEADER_MAX)];
             assert_eq!(open_header(&[identity], prefix).unwrap().header_len, X25519_HEADER_LEN);
         }
-    }
-
-    #[test]
-    fn parts_give_the_object_that_their_concatenation_gives() {
-        let identity = Identity::generate();
-        let plain = plaintext(200_000);
-        for cuts in [vec![0, 0, 200_000], vec![1, 65_536, 65_537, 131_072], vec![70_000], vec![]] {
-            let mut parts = Vec::new();
-            let mut start = 0;
-            for cut in cuts {
-                parts.push(&plain[start..cut]);
-                start = cut;
-            }
-            parts.push(&plain[start..]);
-            let sealed = seal_parts(&identity.to_recipient(), &parts).unwrap();
-            assert_eq!(age::decrypt(&identity.0, &sealed).unwrap(), plain);
-        }
-        assert!(
-            open(from_ref(&identity), &seal_parts(&identity.to_recipient(), &[]).unwrap())
-                .unwrap()
-                .is_empty()
-        );
     }
 
     #[test]

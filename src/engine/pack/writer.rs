@@ -40,7 +40,7 @@ impl PackWriter {
     pub fn push(&mut self, frame: &[u8], raw_len: u32, chunks: Vec<(ChunkId, u32)>) {
         debug_assert_eq!(chunks.iter().map(|(_, len)| u64::from(*len)).sum::<u64>(), u64::from(raw_len));
         if self.plain.capacity() == 0 {
-            // Allocated in full: unused memory costs nothing, and the encrypted object needs an equal buffer.
+            // Allocated in full: unused memory costs nothing, and the pack is encrypted in place.
             self.plain = recycle::take(limits::PACK_TARGET_BYTES / 8 * 9);
         }
         // A pack is finished long before it reaches 4 GiB (see `is_full`), so offsets fit.
@@ -65,8 +65,7 @@ impl PackWriter {
         let directory_len = self.directory.encode(&mut self.plain);
         let trailer = Trailer { directory_offset, directory_len };
         pad_with_trailer(&mut self.plain, &trailer.encode());
-        let body = recycle::into_bytes(sealed::seal(recipient, &self.plain)?);
-        recycle::give(self.plain);
+        let body = recycle::into_bytes(sealed::seal_in_place(recipient, self.plain)?);
         Ok(SealedPack { name: new_name(self.directory.kind), body, directory: self.directory })
     }
 }

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use bytes::{Bytes, BytesMut};
 
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
-use crate::base::limits;
+use crate::base::{limits, recycle};
 use crate::compress::Decompressor;
 use crate::crypto::sealed::{SEALED_HEADER_MAX, expected_sealed_range};
 use crate::index::rows::{Location, PackRow};
@@ -155,26 +155,30 @@ impl IndexedRepository {
         slice(&key, &beginning, range)
     }
 
-    /// Fetches the blocks of these chunks with one request, and keeps them for [`Self::read_chunk`], to which
-    /// every failure is left. They are in one pack, in order; without round trips, nothing is done.
-    pub fn read_together<'a>(&self, chunks: impl Iterator<Item = (ChunkKind, &'a ChunkId)>) {
-        let places: Vec<Location> = chunks.filter_map(|(kind, id)| self.locate(kind, id).ok()).collect();
-        let (Some(first), Some(last)) = (places.first(), places.last()) else { return };
-        let start = u64::from(first.block_offset);
-        let end = u64::from(last.block_offset) + u64::from(last.frame_len);
-        let is_one_pack = places.iter().all(|place| place.pack == first.pack);
-        if !self.is_distant() || !is_one_pack || places.len() == 1 || end <= start {
-            return;
+    /// The verified plaintexts of `chunks`, which lie in this order in one pack. They are fetched with one
+    /// request, and no block is cached. If that fails, each is read as [`Self::read_chunk`] does it.
+    pub fn read_together(&self, chunks: &[(ChunkId, Location)]) -> Result<Vec<Bytes>, ReadError> {
+        match self.try_together(chunks) {
+            Some(read) => Ok(read),
+            None => chunks.iter().map(|(id, place)| self.read_chunk(place.kind, id)).collect(),
         }
-        let Ok(plain) = self.read_plain(&first.pack, first.kind, first.pack_len, start..end) else { return };
-        let Ok(mut decompressor) = Decompressor::new() else { return };
-        for place in &places {
-            let Some(at) = place.block_offset.checked_sub(first.block_offset) else { continue };
-            let Some(frame) = plain.get(at as usize..(at + place.frame_len) as usize) else { continue };
-            if let Ok(block) = decompressor.decompress(frame, place.raw_len as usize) {
-                self.keep((place.pack, place.block_offset), &Bytes::from(block));
+    }
+
+    fn try_together(&self, chunks: &[(ChunkId, Location)]) -> Option<Vec<Bytes>> {
+        let (first, last) = (&chunks.first()?.1, &chunks.last()?.1);
+        let span = u64::from(first.block_offset)..u64::from(last.block_offset) + u64::from(last.frame_len);
+        let plain = recycle::into_bytes(self.read_plain(&first.pack, first.kind, first.pack_len, span).ok()?);
+        let (mut decompressor, mut read) = (Decompressor::new().ok()?, Vec::new());
+        for same in chunks.chunk_by(|(_, one), (_, next)| one.block_offset == next.block_offset) {
+            let Location { block_offset, frame_len, raw_len, .. } = same[0].1;
+            let frame = plain.get(block_offset.checked_sub(first.block_offset)? as usize..)?;
+            let block = decompressor.decompress(frame.get(..frame_len as usize)?, raw_len as usize).ok()?;
+            for (id, place) in same {
+                let chunk = block.get(place.offset as usize..)?.get(..place.len as usize)?;
+                read.push(self.verify(place.kind, id, chunk).then(|| Bytes::copy_from_slice(chunk))?);
             }
         }
+        Some(read)
     }
 
     /// Discards the data of a pack that does not verify.

@@ -363,8 +363,9 @@ pub fn list_all(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, Snaps
     keyring.meta_identities("listing snapshots")?;
     let mut listed = Vec::new();
     let objects = objects(client.list("snapshots/").map_err(SnapshotError::Store)?);
-    let read =
-        parallel::map(READERS, &objects, |(key, host, id)| read_object(client, keyring, key, host, id));
+    let read = parallel::map(client.at_once(objects.len()).max(READERS), &objects, |(key, host, id)| {
+        read_object(client, keyring, key, host, id)
+    });
     for ((_, host, id), (hash, read)) in objects.into_iter().zip(read) {
         let snapshot = match read {
             Err(SnapshotError::Store(StoreError::NotFound { .. })) => continue,

@@ -4,7 +4,7 @@ use crate::store::client::Client;
 use crate::sys::process;
 
 /// Most requests at the same time.
-const REQUESTS: usize = 16;
+const REQUESTS: usize = 32;
 
 impl Client {
     pub fn is_distant(&self) -> bool {

@@ -5,14 +5,15 @@
 //! the new packs are published like any others, and only the marking that follows decides what is deleted.
 
 use std::collections::{HashMap, HashSet};
+use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
 
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
 use crate::base::monitor::{Event, Interrupt, Monitor};
-use crate::compress::Compressor;
-use crate::index::rows::PackRow;
+use crate::compress::{CompressError, Compressor};
+use crate::index::rows::{Location, PackRow};
 use crate::index::segment::SegmentRows;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::mark::Marked;
@@ -21,7 +22,7 @@ use crate::pack::reader::pack_key;
 use crate::pack::writer::PackWriter;
 use crate::repo::open::Survey;
 use crate::store::key::Key;
-use crate::sys::parallel;
+use crate::sys::{parallel, process};
 
 const LEVEL: i32 = 3;
 
@@ -64,15 +65,13 @@ pub fn choose(
     chosen
 }
 
-/// Requests at the same time, because each takes a round trip to the store.
-const READERS: usize = 8;
-/// Neighbouring blocks that one request fetches.
-const BLOCKS_TOGETHER: usize = 4;
-/// Blocks that begin closer to each other than this are neighbours.
-const NEAR_BYTES: u32 = 2 << 20;
+/// One request fetches the blocks that begin within so many bytes.
+const SPAN_BYTES: u32 = 2 << 20;
+/// Plaintext that is read before any of it is written, from a local and from a distant store.
+const BATCH_BYTES: (u64, u64) = (4 << 20, 24 << 20);
 
-/// The place of a chunk that is copied: its block's offset and its own, and its id.
-type Moved = (ChunkKind, PackName, u32, u32, ChunkId);
+/// A chunk that is copied, and its place.
+type Moved = (ChunkId, Location);
 
 /// Copies the needed chunks of the packs `chosen` to new packs, and publishes these.
 pub fn repack(
@@ -85,16 +84,16 @@ pub fn repack(
     let mut moved: Vec<Moved> = Vec::new();
     marked.for_each_needed(&mut |id, place| {
         if chosen.contains(&place.pack) {
-            moved.push((place.kind, place.pack, place.block_offset, place.offset, *id));
+            moved.push((*id, *place));
         }
     })?;
     // In storage order, so that each block is fetched once.
-    moved.sort_unstable();
+    moved.sort_unstable_by_key(|(_, place)| (place.kind, place.pack, place.block_offset, place.offset));
     // Collectors that raced or were killed may have written packs anew twice. What such packs have in common
     // must not be written once more, or it stays twice for ever.
     let (mut seen, mut once) = (HashSet::new(), Vec::new());
     for one in moved {
-        if seen.insert(one.4) && !marked.is_elsewhere(&one.4, &survey.stored, chosen)? {
+        if seen.insert(one.0) && !marked.is_elsewhere(&one.0, &survey.stored, chosen)? {
             once.push(one);
         }
     }
@@ -102,88 +101,85 @@ pub fn repack(
     drop(seen);
     monitor.event(Event::Stage("repacking"));
     monitor.event(Event::Total { files: moved.len() as u64, bytes: 0 });
-    let mut writing = Writing::new(survey)?;
-    let blocks: Vec<&[Moved]> = moved.chunk_by(|one, next| (one.1, one.2) == (next.1, next.2)).collect();
-    let are_near =
-        |one: &&[Moved], next: &&[Moved]| one[0].1 == next[0].1 && next[0].2 - one[0].2 <= NEAR_BYTES;
-    let spans: Vec<&[&[Moved]]> =
-        blocks.chunk_by(are_near).flat_map(|near| near.chunks(BLOCKS_TOGETHER)).collect();
-    for several in spans.chunks(READERS) {
-        if interrupt.is_set() {
-            return Err(CollectError::Interrupted);
+    let client = survey.indexed.repository().client();
+    let batch_bytes = if client.is_distant() { BATCH_BYTES.1 } else { BATCH_BYTES.0 };
+    let mut writing = Writing { survey, rows: SegmentRows::default() };
+    let idle = Mutex::default();
+    for same in moved.chunk_by(|(_, one), (_, next)| one.kind == next.kind) {
+        let kind = same[0].1.kind;
+        let mut pack = PackWriter::create(kind);
+        for batch in portions(same, batch_bytes, |(_, place)| place.len.into()) {
+            if interrupt.is_set() {
+                return Err(CollectError::Interrupted);
+            }
+            let chunks = read(survey, batch)?;
+            let blocks =
+                portions(&chunks, limits::BLOCK_TARGET_BYTES as u64, |(_, chunk)| chunk.len() as u64);
+            let frames = parallel::try_map(process::cpus(), &blocks, |block| compress(block, &idle));
+            for (block, frame) in blocks.iter().zip(frames.map_err(CollectError::Compress)?) {
+                let rows: Vec<_> = block.iter().map(|(id, chunk)| (*id, chunk.len() as u32)).collect();
+                let bytes: u32 = rows.iter().map(|(_, len)| len).sum();
+                monitor.event(Event::Advance { files: rows.len() as u64, bytes: bytes.into() });
+                pack.push(&frame, bytes, rows);
+                if pack.is_full() {
+                    writing.store(kind, std::mem::replace(&mut pack, PackWriter::create(kind)))?;
+                }
+            }
         }
-        let read = parallel::try_map(several.len(), several, |blocks| {
-            survey.indexed.read_together(blocks.iter().map(|block| (block[0].0, &block[0].4)));
-            let moved = blocks.iter().copied().flatten();
-            let chunks = moved.map(|(kind, .., id)| survey.indexed.read_chunk(*kind, id));
-            chunks.collect::<Result<Vec<Bytes>, _>>()
-        });
-        let read = read.map_err(CollectError::Repack)?;
-        for ((kind, .., id), chunk) in
-            several.iter().copied().flatten().copied().flatten().zip(read.iter().flatten())
-        {
-            writing.push(*kind, *id, chunk)?;
-            monitor.event(Event::Advance { files: 1, bytes: chunk.len() as u64 });
-        }
+        writing.store(kind, pack)?;
     }
-    writing.finish()
+    writing.publish()
 }
 
-/// The new pack in progress.
+/// Cuts `items` into portions, each of which ends as soon as it has `bytes`.
+fn portions<T>(items: &[T], bytes: u64, size: impl Fn(&T) -> u64) -> Vec<&[T]> {
+    let mut sum = 0;
+    let is_last = |item: &T| {
+        sum = size(item) + if sum < bytes { sum } else { 0 };
+        sum >= bytes
+    };
+    items.split_inclusive(is_last).collect()
+}
+
+fn read(survey: &Survey, batch: &[Moved]) -> Result<Vec<(ChunkId, Bytes)>, CollectError> {
+    let span = |(_, place): &Moved| (place.pack, place.block_offset / SPAN_BYTES);
+    let spans: Vec<&[Moved]> = batch.chunk_by(|one, next| span(one) == span(next)).collect();
+    let threads = survey.indexed.repository().client().at_once(spans.len()).max(process::cpus());
+    let read = parallel::try_map(threads, &spans, |span| survey.indexed.read_together(span));
+    Ok(batch
+        .iter()
+        .map(|(id, _)| *id)
+        .zip(read.map_err(CollectError::Repack)?.into_iter().flatten())
+        .collect())
+}
+
+/// Compressors are reused: they remember whether searching for matches pays.
+fn compress(block: &[(ChunkId, Bytes)], idle: &Mutex<Vec<Compressor>>) -> Result<Vec<u8>, CompressError> {
+    let parts: Vec<&[u8]> = block.iter().map(|(_, chunk)| &chunk[..]).collect();
+    let mut frame = Vec::new();
+    let idle = || idle.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut compressor = idle().pop().map_or_else(|| Compressor::new(LEVEL), Ok)?;
+    compressor.compress(&parts.concat(), &mut frame)?;
+    idle().push(compressor);
+    Ok(frame)
+}
+
+/// New packs that are not published yet.
 struct Writing<'a> {
     survey: &'a Survey,
-    compressor: Compressor,
-    kind: ChunkKind,
-    pack: PackWriter,
-    block: Vec<u8>,
-    chunks: Vec<(ChunkId, u32)>,
     rows: SegmentRows,
 }
 
-impl<'a> Writing<'a> {
-    fn new(survey: &'a Survey) -> Result<Self, CollectError> {
-        let compressor = Compressor::new(LEVEL).map_err(CollectError::Compress)?;
-        let kind = ChunkKind::Data;
-        let (block, chunks, rows) = Default::default();
-        Ok(Self { survey, compressor, kind, pack: PackWriter::create(kind), block, chunks, rows })
-    }
-
-    fn push(&mut self, kind: ChunkKind, id: ChunkId, chunk: &Bytes) -> Result<(), CollectError> {
-        if kind != self.kind {
-            self.end_pack()?;
-            (self.kind, self.pack) = (kind, PackWriter::create(kind));
-        }
-        self.block.extend_from_slice(chunk);
-        self.chunks.push((id, chunk.len() as u32));
-        if self.block.len() >= limits::BLOCK_TARGET_BYTES {
-            self.end_block()?;
-        }
-        if self.pack.is_full() { self.end_pack() } else { Ok(()) }
-    }
-
-    fn end_block(&mut self) -> Result<(), CollectError> {
-        if self.chunks.is_empty() {
-            return Ok(());
-        }
-        let mut frame = Vec::new();
-        self.compressor.compress(&self.block, &mut frame).map_err(CollectError::Compress)?;
-        self.pack.push(&frame, self.block.len() as u32, std::mem::take(&mut self.chunks));
-        self.block.clear();
-        Ok(())
-    }
-
-    fn end_pack(&mut self) -> Result<(), CollectError> {
-        self.end_block()?;
-        let pack = std::mem::replace(&mut self.pack, PackWriter::create(self.kind));
+impl Writing<'_> {
+    fn store(&mut self, kind: ChunkKind, pack: PackWriter) -> Result<(), CollectError> {
         if pack.is_empty() {
             return Ok(());
         }
         let repository = self.survey.indexed.repository();
-        let sealed =
-            pack.finish(repository.keyring().pack_recipient(self.kind)).map_err(CollectError::Seal)?;
+        let sealed = pack.finish(repository.keyring().pack_recipient(kind)).map_err(CollectError::Seal)?;
         let sealed_len = sealed.body.len() as u64;
         repository.client().create(&Key::new(pack_key(&sealed.name))?, sealed.body)?;
-        self.rows.add_pack(PackRow { name: sealed.name, kind: self.kind, sealed_len }, &sealed.directory);
+        self.rows.add_pack(PackRow { name: sealed.name, kind, sealed_len }, &sealed.directory);
         if self.rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS { self.publish() } else { Ok(()) }
     }
 
@@ -194,11 +190,6 @@ impl<'a> Writing<'a> {
         }
         let repository = self.survey.indexed.repository();
         segments::write(repository, &mut rows, repository.keyring().certificate(), Vec::new())
-    }
-
-    fn finish(mut self) -> Result<(), CollectError> {
-        self.end_pack()?;
-        self.publish()
     }
 }
 

@@ -32,7 +32,7 @@ use crate::sys::parallel;
 const SMALL_CHUNKS: usize = limits::SEGMENT_TARGET_CHUNKS / 4;
 
 /// Small segments read at the same time, because each takes a round trip to the store.
-const READERS: usize = 16;
+const READERS: usize = 32;
 /// Larger ones are read one by one, so that memory stays bounded.
 const SMALL_BYTES: u64 = 1 << 20;
 

@@ -20,7 +20,7 @@ use crate::sys::{parallel, process};
 /// Directories that one thread reads before it starts others.
 const ALONE: usize = 64;
 /// Fewest and most threads that read trees; with a distant store always the most, because they mainly wait.
-const THREADS: (usize, usize) = (4, 16);
+const THREADS: (usize, usize) = (4, 32);
 
 /// A directory that has not been read yet.
 struct Tree {
