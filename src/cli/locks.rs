@@ -10,7 +10,7 @@ use crate::cli::exit::Failure;
 use crate::cli::settings::model::JobSettings;
 use crate::maintain::lock::extend::{self, Extended, Trouble};
 use crate::maintain::lock::ledger::Ledger;
-use crate::maintain::lock::{Around, LockError, Place, scope};
+use crate::maintain::lock::{self, LockError, Place, scope};
 use crate::repo::snapshot::object_key;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -134,7 +134,7 @@ fn renew(
     report: &BackupReport,
 ) -> Result<Vec<Trouble>, LockError> {
     let interrupt = context.interrupt().map_err(|_| LockError::Interrupted)?;
-    let around = Around { monitor: &Silent, interrupt };
+    let locking = lock::Context { monitor: &Silent, interrupt };
     let now = SystemClock.now();
     let mut ledger = ledger(context, place);
     let own = object_key(&report.host, &report.snapshot).map_err(LockError::Store)?;
@@ -142,7 +142,7 @@ fn renew(
     keys.extend(scope::snapshots_by_listing(place, window, now)?);
     keys.extend(scope::records(place, keep_evidence, now)?);
     keys.extend(scope::packs(report.live_packs.iter().copied())?);
-    let extended = renew_keys(place, policy, &keys, &mut ledger, &around)?;
+    let extended = renew_keys(place, policy, &keys, &mut ledger, &locking)?;
     let mut troubles = extended.troubles;
     // One object is checked in any case: a server may accept retentions and forget them.
     let vault = place.client.store().vault();
@@ -161,10 +161,10 @@ pub fn renew_keys(
     policy: &LockPolicy,
     keys: &[Key],
     ledger: &mut Ledger,
-    around: &Around<'_>,
+    locking: &lock::Context<'_>,
 ) -> Result<Extended, LockError> {
-    let plan = extend::plan(place, policy, keys, ledger, SystemClock.now(), around)?;
-    extend::execute(place, &plan, ledger, around)
+    let plan = extend::plan(place, policy, keys, ledger, SystemClock.now(), locking)?;
+    extend::execute(place, &plan, ledger, locking)
 }
 
 /// Reports objects that could not be locked.

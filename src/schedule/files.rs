@@ -45,7 +45,7 @@ pub struct Task {
 
 /// The environment that all runs share.
 #[derive(Clone, Debug)]
-pub struct Around {
+pub struct Installation {
     pub program: PathBuf,
     /// Names and values of environment variables.
     pub variables: Vec<(&'static str, PathBuf)>,
@@ -58,7 +58,7 @@ pub struct Around {
 
 impl Task {
     /// The names and texts of its files.
-    pub fn files(&self, scheduler: Scheduler, around: &Around) -> Vec<(String, String)> {
+    pub fn files(&self, scheduler: Scheduler, installation: &Installation) -> Vec<(String, String)> {
         let fill = |template: &str| {
             template
                 .replace("{what}", &self.words.join(" ").replace('%', "%%"))
@@ -67,21 +67,23 @@ impl Task {
         };
         match scheduler {
             Scheduler::Systemd => vec![
-                (format!("lifeboat-{}.service", self.name), self.service(&fill(SERVICE), around)),
+                (format!("lifeboat-{}.service", self.name), self.service(&fill(SERVICE), installation)),
                 (
                     format!("lifeboat-{}.timer", self.name),
                     fill(TIMER).replace("{calendar}", &lines("OnCalendar=", &self.calendar.systemd)),
                 ),
             ],
-            Scheduler::Cron => vec![(format!("lifeboat-{}", self.name), self.cron(&fill(CRON), around))],
+            Scheduler::Cron => {
+                vec![(format!("lifeboat-{}", self.name), self.cron(&fill(CRON), installation))]
+            }
         }
     }
 
-    fn service(&self, template: &str, around: &Around) -> String {
+    fn service(&self, template: &str, installation: &Installation) -> String {
         let variable = |(name, value): &(&str, PathBuf)| quoted(&format!("{name}={}", value.display()));
-        let variables: Vec<String> = around.variables.iter().map(variable).collect();
+        let variables: Vec<String> = installation.variables.iter().map(variable).collect();
         let rights = match &self.rights {
-            _ if !around.is_root => String::new(),
+            _ if !installation.is_root => String::new(),
             Rights::System => SYSTEM.to_owned(),
             Rights::Files(writable) => {
                 // A missing disk must not prevent the run from reporting it.
@@ -90,27 +92,27 @@ impl Task {
             }
         };
         let text = template
-            .replace("{program}", &quoted(&around.program.display().to_string()))
+            .replace("{program}", &quoted(&installation.program.display().to_string()))
             .replace("{variables}", &lines("Environment=", &variables))
-            .replace("{rights}", &format!("{}\n{rights}", lines("", &around.credentials)));
+            .replace("{rights}", &format!("{}\n{rights}", lines("", &installation.credentials)));
         format!("{}\n", text.trim_end())
     }
 
     /// The cron line: silent on success, if busy (11) and if not due (14), because cron mails any output.
-    fn cron(&self, template: &str, around: &Around) -> String {
+    fn cron(&self, template: &str, installation: &Installation) -> String {
         let word = |path: &Path| format!("'{}'", path.display().to_string().replace('\'', "'\\''"));
-        let lock = word(&around.state_dir.join(format!("schedule-{}.lock", self.name)));
+        let lock = word(&installation.state_dir.join(format!("schedule-{}.lock", self.name)));
         let command = format!(
             "sleep $(shuf -n 1 -i 0-1200); out=$(flock -n -E 11 {lock} nice -n 10 ionice -c 3 {} schedule \
              run {} 2>&1) || case $? in 11|14) ;; *) echo \"$out\" ;; esac",
-            word(&around.program),
+            word(&installation.program),
             self.name
         );
-        let user = if around.is_root { "root " } else { "" };
+        let user = if installation.is_root { "root " } else { "" };
         // In cron, a percent sign ends the command.
         let line = |fields: &String| format!("{fields} {user}{}", command.replace('%', "\\%"));
         let variables =
-            around.variables.iter().map(|(name, value)| format!("{name}=\"{}\"", value.display()));
+            installation.variables.iter().map(|(name, value)| format!("{name}=\"{}\"", value.display()));
         template
             .replace("{variables}", &variables.collect::<Vec<_>>().join("\n"))
             .replace("{lines}", &self.calendar.cron.iter().map(line).collect::<Vec<_>>().join("\n"))

@@ -23,7 +23,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::output::Output;
 use crate::cli::scratch::Scratch;
 use crate::crypto::x25519::Identity;
-use crate::sys::child::{Ending, Surroundings};
+use crate::sys::child::{Ending, Environment};
 use crate::sys::command::{Input, Invocation};
 use crate::sys::file::atomic_write;
 use crate::text::{escape, format};
@@ -87,7 +87,7 @@ struct Demo<'a> {
     place: &'a Scratch,
     output: Output,
     interrupt: &'a Interrupt,
-    surroundings: Surroundings,
+    environment: Environment,
     program: OsString,
     chapter: usize,
     steps: Vec<Step>,
@@ -105,7 +105,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         place: &place,
         output: context.output,
         interrupt,
-        surroundings: surroundings(&place),
+        environment: environment(&place),
         program: program.into_os_string(),
         chapter: 0,
         steps: Vec::new(),
@@ -143,9 +143,9 @@ fn conclude(output: &Output, place: &Scratch, verified: bool) -> CommandResult {
 }
 
 /// Keeps the user's own configuration, keys and repositories out of the demo.
-fn surroundings(place: &Scratch) -> Surroundings {
+fn environment(place: &Scratch) -> Environment {
     let ours = |name: &str| name.starts_with("LIFEBOAT_") || name == "CREDENTIALS_DIRECTORY";
-    Surroundings {
+    Environment {
         directory: Some(place.path.clone()),
         variables: vec![("LIFEBOAT_CONFIG".into(), place.path.join("lifeboat.toml").into_os_string())],
         without: VARIABLES.iter().map(|(name, _)| *name).filter(|name| ours(name)).map(Into::into).collect(),
@@ -285,8 +285,8 @@ impl Demo<'_> {
     }
 
     fn invocation(&self, arguments: &[OsString]) -> Invocation {
-        let surroundings = self.surroundings.clone();
-        Invocation { surroundings, ..Invocation::new(&self.program, arguments) }
+        let environment = self.environment.clone();
+        Invocation { environment, ..Invocation::new(&self.program, arguments) }
     }
 
     /// Runs a command with `--json` among its arguments, and returns its document.

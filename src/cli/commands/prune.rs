@@ -12,7 +12,7 @@ use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::{CollectReport, Ending};
-use crate::maintain::collect::{CollectOptions, Collecting, collect};
+use crate::maintain::collect::{self, CollectOptions, collect};
 use crate::repo::open::Repository;
 use crate::repo::visible::Visibility;
 use crate::sys::clock::SystemClock;
@@ -121,8 +121,13 @@ fn collect_in(
     let progress = context.output.progress();
     let interrupt = context.interrupt()?;
     let machine = process::host_name();
-    let around =
-        Collecting { repository, monitor: &progress, interrupt, clock: &SystemClock, machine: &machine };
+    let collecting = collect::Context {
+        repository,
+        monitor: &progress,
+        interrupt,
+        clock: &SystemClock,
+        machine: &machine,
+    };
     let options = CollectOptions {
         is_dry_run: args.dry_run,
         only_deletes: args.delete_only,
@@ -131,7 +136,7 @@ fn collect_in(
         repack: args.repack(),
         takes_over: args.take_over,
     };
-    let report = collect(around, options)?;
+    let report = collect(collecting, options)?;
     progress.finish();
     figures.repository_bytes = Some(report.bytes_kept);
     figures.unused_bytes = Some(report.bytes_unused);

@@ -8,7 +8,7 @@ use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{locks, opening};
 use crate::maintain::lock::extend::Trouble;
-use crate::maintain::lock::{Around, Place};
+use crate::maintain::lock::{self, Place};
 use crate::maintain::recover::copy::{self, Copied};
 use crate::maintain::recover::{self, Change, Changed, Comparison, Recovered};
 use crate::store;
@@ -171,8 +171,8 @@ fn apply(
     comparison: &Comparison,
 ) -> Result<Recovered, Failure> {
     let progress = context.output.progress();
-    let around = Around { monitor: &progress, interrupt: context.interrupt()? };
-    Ok(recover::execute(place, comparison, args.keys, &around)?)
+    let locking = lock::Context { monitor: &progress, interrupt: context.interrupt()? };
+    Ok(recover::execute(place, comparison, args.keys, &locking)?)
 }
 
 /// Copies the objects that the chosen replica had, or that any of them had.
@@ -197,8 +197,8 @@ fn copy(
         );
     }
     let progress = context.output.progress();
-    let around = Around { monitor: &progress, interrupt: context.interrupt()? };
-    Ok(copy::copy(&past, &target, &around)?)
+    let locking = lock::Context { monitor: &progress, interrupt: context.interrupt()? };
+    Ok(copy::copy(&past, &target, &locking)?)
 }
 
 fn tell(

@@ -39,7 +39,7 @@ const EMPTIED: &str = "it is empty and had";
 const UNMOUNTED: &str = "the disk that earlier backups found here is missing";
 
 /// The parts of the pipeline that the assembler works with.
-pub struct Surroundings<'e, 'c> {
+pub struct Context<'e, 'c> {
     pub options: &'e BackupOptions,
     pub walk: &'e Walk<'e>,
     pub storer: &'e Storer<'e>,
@@ -62,15 +62,15 @@ pub struct Surroundings<'e, 'c> {
 
 /// Backs up everything below `root`; returns the chunks of the tree of `/`, with the entry `attached`.
 pub fn assemble<'c>(
-    around: &Surroundings<'_, 'c>,
+    context: &Context<'_, 'c>,
     root: &Arc<Ticket>,
     attached: Option<Entry>,
     catalogue: &mut CatalogueWriter,
 ) -> Result<ChunkList, BackupError> {
     let mut assembler = Assembler {
-        around,
+        context,
         catalogue,
-        maker: EntryMaker::new(around.options.with_atime),
+        maker: EntryMaker::new(context.options.with_atime),
         nodes: BTreeMap::new(),
         next_node: 0,
         files: Files::default(),
@@ -81,12 +81,12 @@ pub fn assemble<'c>(
         attached,
     };
     let result = assembler.run(root);
-    around.notes.keep_names(assembler.maker.names());
+    context.notes.keep_names(assembler.maker.names());
     result
 }
 
 struct Assembler<'a, 'e, 'c> {
-    around: &'a Surroundings<'e, 'c>,
+    context: &'a Context<'e, 'c>,
     catalogue: &'a mut CatalogueWriter,
     maker: EntryMaker,
     nodes: BTreeMap<u64, Node<'c>>,
@@ -103,12 +103,15 @@ struct Assembler<'a, 'e, 'c> {
 
 impl<'c> Assembler<'_, '_, 'c> {
     fn run(&mut self, root: &Arc<Ticket>) -> Result<ChunkList, BackupError> {
-        let scanned =
-            self.around.walk.take(root).map_err(|source| BackupError::Source { path: "/".into(), source })?;
+        let scanned = self
+            .context
+            .walk
+            .take(root)
+            .map_err(|source| BackupError::Source { path: "/".into(), source })?;
         let frame = self.enter(scanned, None, b"/".to_vec(), None);
         self.go_through(vec![frame])?;
         self.look_again()?;
-        if self.lost.len() == self.around.sources && !self.has_attached {
+        if self.lost.len() == self.context.sources && !self.has_attached {
             // An empty snapshot would pass for a backup.
             let lost = self.lost.swap_remove(0);
             return Err(BackupError::Source { path: show_path(&lost.0), source: lost.1 });
@@ -139,7 +142,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         }
         self.send_batch()?;
         while self.root.is_none() {
-            let done = self.around.done.recv().map_err(|_| BackupError::Worker)?;
+            let done = self.context.done.recv().map_err(|_| BackupError::Worker)?;
             self.take(done)?;
             self.check()?;
         }
@@ -149,7 +152,7 @@ impl<'c> Assembler<'_, '_, 'c> {
     /// Records a source that cannot be read; the other sources are still backed up.
     fn lose(&mut self, path: Vec<u8>, error: SysError) {
         let what = format!("this source cannot be read: {}", error.source);
-        self.around.notes.lose(&path, &what);
+        self.context.notes.lose(&path, &what);
         self.lost.push((path, error));
     }
 
@@ -159,23 +162,23 @@ impl<'c> Assembler<'_, '_, 'c> {
         let due = |entry: &mut Entry| next.is_none_or(|next| *next > entry.name);
         let Some(node) = self.nodes.get_mut(&frame.node).filter(|node| node.parent.is_none()) else { return };
         if let Some(entry) = self.attached.take_if(due) {
-            node.slots.push(slot(entry, self.around.clock.now()));
+            node.slots.push(slot(entry, self.context.clock.now()));
             node.same = false;
         }
     }
 
     fn check(&self) -> Result<(), BackupError> {
-        if self.around.interrupt.is_set() {
+        if self.context.interrupt.is_set() {
             return Err(BackupError::Interrupted);
         }
-        if self.around.stopped.load(Ordering::Acquire) {
+        if self.context.stopped.load(Ordering::Acquire) {
             return Err(BackupError::Worker);
         }
         Ok(())
     }
 
     fn drain(&mut self) -> Result<(), BackupError> {
-        while let Ok(done) = self.around.done.try_recv() {
+        while let Ok(done) = self.context.done.try_recv() {
             self.take(done)?;
         }
         Ok(())
@@ -189,7 +192,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         path: Vec<u8>,
         old_line: Option<&'c [u8]>,
     ) -> Frame<'c> {
-        let notes = self.around.notes;
+        let notes = self.context.notes;
         scanned.warnings.iter().for_each(|warning| notes.warn(warning));
         for (name, reason) in &scanned.excluded {
             notes.excluded(&join(&path, name), &reason.to_string());
@@ -214,7 +217,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         let key = StatKey::of(&scanned.stat);
         let mut left_out = scanned.left_out();
         if parent.is_none() {
-            left_out.rules = self.around.walk.filter().kept();
+            left_out.rules = self.context.walk.filter().kept();
         }
         let node = self.begin(parent, path, entry, key, left_out, old_line);
         let old = self.nodes[&node].old.as_ref().map(|old| old.entries().collect()).unwrap_or_default();
@@ -231,9 +234,9 @@ impl<'c> Assembler<'_, '_, 'c> {
         mut left_out: LeftOut,
         old_line: Option<&'c [u8]>,
     ) -> u64 {
-        let old = self.around.catalogue.and_then(|catalogue| catalogue.directory(&path));
+        let old = self.context.catalogue.and_then(|catalogue| catalogue.directory(&path));
         let mut line = Vec::new();
-        let same = self.around.all_there
+        let same = self.context.all_there
             && left_out.encode(&mut line).is_ok()
             && old.as_ref().is_some_and(|old| old.left_out == line);
         // The walk through the directory itself counts as one pending entry.
@@ -250,11 +253,11 @@ impl<'c> Assembler<'_, '_, 'c> {
         let Found { listed, next, is_source } = found;
         let old = old_record(frame, &listed.name);
         let key = StatKey::of(&listed.stat);
-        let leniency = self.around.options.leniency;
+        let leniency = self.context.options.leniency;
         let unchanged = old.filter(|old| old.key.matches(&key, leniency) && !old.line.is_empty());
         let slot = self.push_slot(frame.node, &listed, key);
         if let Next::Take = next {
-            let unchanged = unchanged.filter(|_| !self.around.options.force);
+            let unchanged = unchanged.filter(|_| !self.context.options.force);
             if listed.stat.kind == FileKind::File {
                 self.file(frame, slot, listed, old, unchanged, is_source)?;
             } else {
@@ -266,7 +269,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         let old_line = unchanged.map(|old| old.line);
         match next {
             Next::Take => {}
-            Next::Enter(ticket) => match self.around.walk.take(&ticket) {
+            Next::Enter(ticket) => match self.context.walk.take(&ticket) {
                 Ok(mut scanned) => {
                     if !self.miss_mount(&mut scanned, &path, old, key) {
                         self.doubt_emptiness(&mut scanned, &path, old, is_source);
@@ -277,7 +280,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             },
             Next::Closed(error) => self.closed_dir(slot, path, &listed, error, is_source)?,
             Next::Keep(reason) => {
-                self.around.notes.excluded(&join(&path, b"*"), &reason.to_string());
+                self.context.notes.excluded(&join(&path, b"*"), &reason.to_string());
                 let entry = self.maker.empty_dir(&listed);
                 let node = self.begin(Some(slot), path, entry, key, LeftOut::everything(), old_line);
                 self.close(node)?;
@@ -295,11 +298,11 @@ impl<'c> Assembler<'_, '_, 'c> {
         old: Option<EntryRecord<'_>>,
         key: StatKey,
     ) -> bool {
-        let Some(old) = old.filter(|_| !key.is_mount_root() && !self.around.options.force) else {
+        let Some(old) = old.filter(|_| !key.is_mount_root() && !self.context.options.force) else {
             return false;
         };
         let is_missing = if old.key.is_mount_root() {
-            let before = self.around.catalogue.and_then(|catalogue| catalogue.directory(path));
+            let before = self.context.catalogue.and_then(|catalogue| catalogue.directory(path));
             // A sandbox, such as systemd's, mounts directories on themselves.
             let is_other = old.key.ino() != key.ino() || scanned.is_bare();
             is_other && before.is_some_and(|before| before.entry_count > 0)
@@ -310,7 +313,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         };
         if is_missing {
             let advice = "is it mounted? If it is gone on purpose, back up once with --force";
-            self.around.notes.lose(path, &format!("{UNMOUNTED}; {advice}"));
+            self.context.notes.lose(path, &format!("{UNMOUNTED}; {advice}"));
             scanned.doubt = Some(UNMOUNTED.into());
         }
         is_missing
@@ -330,19 +333,19 @@ impl<'c> Assembler<'_, '_, 'c> {
         if !scanned.is_bare() {
             return;
         }
-        let Some(directory) = self.around.catalogue.and_then(|catalogue| catalogue.directory(path)) else {
+        let Some(directory) = self.context.catalogue.and_then(|catalogue| catalogue.directory(path)) else {
             return;
         };
         if directory.entry_count == 0 {
             let fault = old.and_then(|old| decode_entry(old.stored, 1).ok()?.fault);
             scanned.doubt = fault.filter(|fault| fault.starts_with(EMPTIED));
             if scanned.doubt.is_some() {
-                self.around.notes.miss(path);
+                self.context.notes.miss(path);
             }
         } else if is_source {
             let had = format::counted(directory.entry_count as u64, "entry", "entries");
             let what = format!("{EMPTIED} {had} at the previous backup");
-            self.around.notes.lose(path, &format!("{what}; is it mounted?"));
+            self.context.notes.lose(path, &format!("{what}; is it mounted?"));
             scanned.doubt = Some(what);
         }
     }
@@ -364,7 +367,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         } else if is_gone {
             self.miss(slot);
         } else {
-            self.around.notes.unreadable(&path, &error);
+            self.context.notes.unreadable(&path, &error);
         }
         if is_gone {
             return self.resolve(slot, EntryState::Gone);
@@ -376,7 +379,7 @@ impl<'c> Assembler<'_, '_, 'c> {
     }
 
     fn push_slot(&mut self, node: u64, listed: &Listed, key: StatKey) -> Slot {
-        let trusted = is_settled(self.around.clock.now(), &listed.stat);
+        let trusted = is_settled(self.context.clock.now(), &listed.stat);
         self.looks.meet(key.ino());
         // A node exists until its frame is closed.
         let Some(owner) = self.nodes.get_mut(&node) else { return (node, 0) };
@@ -388,7 +391,7 @@ impl<'c> Assembler<'_, '_, 'c> {
 
     fn worker_error(&self) -> BackupError {
         // If a worker failed, its reason is already in the queue.
-        while let Ok(done) = self.around.done.try_recv() {
+        while let Ok(done) = self.context.done.try_recv() {
             if let Done::Failed(error) = done {
                 return error;
             }
@@ -402,7 +405,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             Done::Tree(encoded) => {
                 let Encoded { node, chunks, record, faults } = encoded;
                 for (name, what) in &faults {
-                    self.around.notes.fault(&join(&self.nodes[&node].path, name), what);
+                    self.context.notes.fault(&join(&self.nodes[&node].path, name), what);
                 }
                 self.catalogue.push(&self.nodes[&node].path, &record);
                 self.tree_done(node, chunks)
@@ -442,7 +445,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         slots.sort_by(|one, other| one.name.cmp(&other.name));
         let left_out = std::mem::take(&mut node.left_out);
         let job = TreeJob { node: number, path: node.path.clone(), slots, left_out };
-        self.around.jobs.send(Job::Tree(job)).map_err(|_| self.worker_error())
+        self.context.jobs.send(Job::Tree(job)).map_err(|_| self.worker_error())
     }
 
     /// Enters a directory whose tree is stored in its parent.
@@ -456,7 +459,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         let same_tree = node.old.is_some_and(|old| old.chunks == chunks);
         let has_fault = node.entry.fault.is_some();
         let state = match node.old_line {
-            Some(line) if self.around.all_there && same_tree => EntryState::Reused(line),
+            Some(line) if self.context.all_there && same_tree => EntryState::Reused(line),
             _ => {
                 node.entry.chunks = chunks;
                 EntryState::Fresh(Box::new(node.entry))

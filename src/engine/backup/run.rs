@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use crossbeam_channel::{bounded, unbounded};
 
-use crate::backup::assemble::{Surroundings, assemble};
+use crate::backup::assemble::{self, assemble};
 use crate::backup::attach::{self, Attached};
 use crate::backup::catalogue::{Catalogue, CatalogueWriter, Description};
 use crate::backup::dry_run;
@@ -296,7 +296,7 @@ impl Run<'_> {
             let (pieces, reports, stop) = (jobs.clone(), done_sender.clone(), &stopped);
             scope.spawn(move || read_large(storer.chunker(), &large_queue, &pieces, &reports, stop));
             drop(done_sender);
-            let around = Surroundings {
+            let context = assemble::Context {
                 options: self.options,
                 walk: &walk,
                 storer,
@@ -311,12 +311,12 @@ impl Run<'_> {
                 interrupt: self.context.interrupt,
                 stopped: &stopped,
             };
-            let result = assemble(&around, &walk.start(roots.clone()), attached, &mut catalogue);
+            let result = assemble(&context, &walk.start(roots.clone()), attached, &mut catalogue);
             if result.is_err() {
                 stopped.store(true, Ordering::Release);
             }
             walk.stop();
-            let Surroundings { jobs, large, done, .. } = around;
+            let assemble::Context { jobs, large, done, .. } = context;
             drop((jobs, large));
             // Workers flush their blocks before they end, so their errors arrive last.
             let late = done.iter().find_map(|done| match done {

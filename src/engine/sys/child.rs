@@ -63,14 +63,14 @@ impl fmt::Display for Ending {
 
 /// The working directory and environment of a program, if they differ from ours.
 #[derive(Clone, Debug, Default)]
-pub struct Surroundings {
+pub struct Environment {
     pub directory: Option<PathBuf>,
     pub variables: Vec<(OsString, OsString)>,
     /// Our variables that it does not get.
     pub without: Vec<OsString>,
 }
 
-impl Surroundings {
+impl Environment {
     /// Applies them to `command`.
     pub(super) fn apply(&self, command: &mut Command) {
         for name in &self.without {
@@ -166,21 +166,21 @@ mod tests {
     use crate::base::monitor::Interrupt;
     use crate::sys::command::{Input, Invocation};
 
-    fn sh(script: &str, surroundings: &Surroundings, interrupt: &Interrupt) -> Ending {
-        let surroundings = surroundings.clone();
-        let program = Invocation { surroundings, is_in_sight: true, ..Invocation::shell(script) };
+    fn sh(script: &str, environment: &Environment, interrupt: &Interrupt) -> Ending {
+        let environment = environment.clone();
+        let program = Invocation { environment, is_in_sight: true, ..Invocation::shell(script) };
         program.run(Input::Nothing, Some(interrupt)).unwrap().ending
     }
 
     #[test]
     fn a_program_runs_where_it_is_told_to_and_sees_what_it_is_meant_to_see() {
-        let surroundings = Surroundings {
+        let environment = Environment {
             directory: Some("/".into()),
             variables: vec![("WHAT".into(), "this".into())],
             without: vec!["PATH".into()],
         };
         let script = "[ \"$(pwd) $WHAT\" = '/ this' ] && ! /usr/bin/env | /usr/bin/grep -q ^PATH= && exit 4";
-        assert_eq!(sh(script, &surroundings, &Interrupt::default()), Ending::Exited(4));
+        assert_eq!(sh(script, &environment, &Interrupt::default()), Ending::Exited(4));
     }
 
     #[test]
@@ -188,7 +188,7 @@ mod tests {
         let interrupt = Interrupt::default();
         interrupt.set();
         let script = "trap 'exit 7' TERM; while :; do sleep 0.01; done";
-        let ending = sh(script, &Surroundings::default(), &interrupt);
+        let ending = sh(script, &Environment::default(), &interrupt);
         // The request may come before the shell has set its trap.
         assert!(matches!(ending, Ending::Exited(7) | Ending::Killed(libc::SIGTERM)), "{ending}");
     }

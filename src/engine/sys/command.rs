@@ -17,7 +17,7 @@ use std::time::{Duration, Instant};
 use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::base::monitor::Interrupt;
-use crate::sys::child::{End, Ending, Kept, OUTPUT_GRACE, SECRETS, Surroundings};
+use crate::sys::child::{End, Ending, Environment, Kept, OUTPUT_GRACE, SECRETS};
 use crate::sys::error::{SysError, SysResult, show_path};
 
 /// Most bytes of standard output that are kept by default.
@@ -35,7 +35,7 @@ pub struct Invocation {
     /// See `program`.
     pub arguments: Vec<OsString>,
     /// Working directory and environment.
-    pub surroundings: Surroundings,
+    pub environment: Environment,
     /// Start with an empty environment instead of ours.
     pub clean_environment: bool,
     /// The ids of the user and group that it runs as, without supplementary groups; ours if none.
@@ -126,13 +126,13 @@ impl Invocation {
     }
 
     pub fn variable(mut self, name: impl Into<OsString>, value: impl Into<OsString>) -> Self {
-        self.surroundings.variables.push((name.into(), value.into()));
+        self.environment.variables.push((name.into(), value.into()));
         self
     }
 
     /// Removes the variables with access data for repositories and stores: for programs that users configure.
     pub fn without_secrets(mut self) -> Self {
-        self.surroundings.without.extend(SECRETS.iter().map(OsString::from));
+        self.environment.without.extend(SECRETS.iter().map(OsString::from));
         self
     }
 
@@ -176,7 +176,7 @@ impl Invocation {
         if self.clean_environment {
             command.env_clear();
         }
-        self.surroundings.apply(&mut command);
+        self.environment.apply(&mut command);
         if let Some((user, group)) = self.user {
             command.uid(user).gid(group);
         }

@@ -178,7 +178,7 @@ fn carry_out(order: &Order) -> Vec<String> {
             }
             let mut invocation = Invocation::shell(script).within(order.limit);
             let variables = order.variables.iter();
-            invocation.surroundings.variables =
+            invocation.environment.variables =
                 variables.map(|(name, value)| (OsString::from(name), OsString::from(value))).collect();
             last = match invocation.run(Input::Nothing, None) {
                 Ok(finished) if finished.is_success() => None,

@@ -53,9 +53,9 @@ pub fn prepare(
         }
     };
     let (variables, secrets) = variables(program, scope, values, path, services)?;
-    invocation.surroundings.variables.extend(variables);
+    invocation.environment.variables.extend(variables);
     if let Some(directory) = &program.directory {
-        invocation.surroundings.directory = Some(PathBuf::from(fill(directory)?));
+        invocation.environment.directory = Some(PathBuf::from(fill(directory)?));
     }
     if let Some(user) = &program.user {
         let group = program.group.as_ref().map(fill).transpose()?;

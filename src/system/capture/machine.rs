@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use crate::base::limits;
 use crate::base::monitor::Interrupt;
-use crate::sys::child::{Ending, Surroundings};
+use crate::sys::child::{Ending, Environment};
 use crate::sys::command::{Cut, Input, Invocation};
 use crate::sys::error::SysResult;
 use crate::sys::rooted::{ReadFile, Rooted};
@@ -100,10 +100,10 @@ impl Machine for Live {
         let variables =
             [("PATH", PATH), ("LC_ALL", "C"), ("LANGUAGE", ""), ("LVM_SUPPRESS_FD_WARNINGS", "1")];
         let invocation = Invocation {
-            surroundings: Surroundings {
+            environment: Environment {
                 directory: Some("/".into()),
                 variables: variables.map(|(name, value)| (name.into(), value.into())).into(),
-                ..Surroundings::default()
+                ..Environment::default()
             },
             time_limit: Some(limit),
             output_max_bytes: Some(limits::SYSTEM_OUTPUT_MAX_BYTES),

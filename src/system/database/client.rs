@@ -42,7 +42,7 @@ impl Server {
             invocation.user = Some((account.uid, account.gid));
             invocation = invocation.variable("HOME", &account.home).variable("USER", name);
             // The account may not be able to enter the current directory.
-            invocation.surroundings.directory = Some("/".into());
+            invocation.environment.directory = Some("/".into());
         }
         invocation
     }

@@ -101,7 +101,7 @@ fn invocation(command: &CommandLine, secrets: &Secrets) -> Result<Invocation, Fa
         let account = account(name)
             .ok_or_else(|| Failure::usage(format!("there is no account {name:?} on this machine")))?;
         invocation.user = Some((account.uid, account.gid));
-        invocation.surroundings.directory = Some("/".into());
+        invocation.environment.directory = Some("/".into());
         invocation = invocation.variable("HOME", account.home).variable("USER", name);
     }
     Ok(invocation)
@@ -119,7 +119,7 @@ mod tests {
             let names = ["LIFEBOAT_PASSPHRASE", "AWS_SECRET_ACCESS_KEY"];
             for name in names {
                 let name = OsString::from(name);
-                assert!(invocation.surroundings.without.contains(&name), "{name:?} is passed on");
+                assert!(invocation.environment.without.contains(&name), "{name:?} is passed on");
             }
             invocation.run(Input::Nothing, None).unwrap().text()
         };

@@ -104,7 +104,7 @@ fn ask(words: &[&str], dir: &Path, home: &Path, context: &Context) -> Result<Val
         .variable("PATH", "/usr/bin:/bin");
     invocation.arguments.push("--json".into());
     invocation.clean_environment = true;
-    invocation.surroundings.directory = Some(home.to_owned());
+    invocation.environment.directory = Some(home.to_owned());
     invocation.output_max_bytes = Some(OUTPUT_MAX_BYTES);
     let finished = invocation.run(Input::Nothing, Some(context.interrupt()?))?;
     let document = serde_json::from_slice::<Value>(&finished.stdout).ok();

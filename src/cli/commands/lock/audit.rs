@@ -11,10 +11,9 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::notifying::Activity;
 use crate::cli::{locks, opening};
-use crate::maintain::lock;
 use crate::maintain::lock::audit::{self, Cover, PlaceAudit, Question, SnapshotCover};
 use crate::maintain::lock::references::References;
-use crate::maintain::lock::{Around, LockError, Place, protect};
+use crate::maintain::lock::{self, LockError, Place, protect};
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
@@ -33,11 +32,11 @@ pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> Comm
     let repository = opening::able(context, None, Role::Maintainer, "telling which packs a snapshot needs")?;
     let indexed = lock::load_index(repository)?;
     let progress = context.output.progress();
-    let around = Around { monitor: &progress, interrupt };
+    let locking = lock::Context { monitor: &progress, interrupt };
     let audits: Vec<PlaceAudit> = protect::read(&indexed, window, SystemClock.now())
-        .and_then(|protected| References::of(&indexed, protected, &around))
+        .and_then(|protected| References::of(&indexed, protected, &locking))
         .and_then(|references| {
-            places.iter().map(|place| audit_one(question, context, place, &references, &around)).collect()
+            places.iter().map(|place| audit_one(question, context, place, &references, &locking)).collect()
         })?;
     progress.finish();
     let (locking, left_out) =
@@ -85,11 +84,11 @@ fn audit_one(
     context: &Context,
     place: &Place,
     references: &References,
-    around: &Around<'_>,
+    locking: &lock::Context<'_>,
 ) -> Result<PlaceAudit, LockError> {
     let now = SystemClock.now();
     let mut ledger = locks::ledger(context, place);
-    let audit = audit::audit(place, references, question, &mut ledger, now, around)?;
+    let audit = audit::audit(place, references, question, &mut ledger, now, locking)?;
     let _ = ledger.save(now);
     Ok(audit)
 }

@@ -12,11 +12,10 @@ use crate::cli::commands::lock::ExtendArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::{locks, opening};
-use crate::maintain::lock;
 use crate::maintain::lock::extend::{self, ExtendPlan, Extended, Trouble};
 use crate::maintain::lock::references::References;
 use crate::maintain::lock::versions::{self, Struck};
-use crate::maintain::lock::{Around, LockError, Place, protect, scope};
+use crate::maintain::lock::{self, LockError, Place, protect, scope};
 use crate::repo::read::IndexedRepository;
 use crate::store::vault::LockPolicy;
 use crate::sys::clock::SystemClock;
@@ -48,12 +47,12 @@ pub fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandR
     let repository = opening::repository(context, None, Role::Maintainer)?;
     let indexed = lock::load_index(repository)?;
     let progress = context.output.progress();
-    let around = Around { monitor: &progress, interrupt };
-    let needed = needed_packs(args, &indexed, window, &around);
+    let renewing = lock::Context { monitor: &progress, interrupt };
+    let needed = needed_packs(args, &indexed, window, &renewing);
     let (rows, unreadable) = needed.and_then(|(packs, unreadable)| {
         locking
             .iter()
-            .map(|(place, policy)| renew(args, context, (place, policy), wanted, &packs, &around))
+            .map(|(place, policy)| renew(args, context, (place, policy), wanted, &packs, &renewing))
             .collect::<Result<Vec<Row>, LockError>>()
             .map(|rows| (rows, unreadable))
     })?;
@@ -80,13 +79,13 @@ fn needed_packs(
     args: &ExtendArgs,
     repository: &IndexedRepository,
     window: Duration,
-    around: &Around<'_>,
+    renewing: &lock::Context<'_>,
 ) -> Result<(Vec<PackName>, Vec<Trouble>), LockError> {
     if args.all || repository.identities(ChunkKind::Meta).is_err() {
         return Ok((repository.index().live_packs(), Vec::new()));
     }
     let protected = protect::read(repository, window, SystemClock.now())?;
-    References::of(repository, protected, around)?.to_lock(repository)
+    References::of(repository, protected, renewing)?.to_lock(repository)
 }
 
 /// The objects whose locks are not as required: their number in each store, and the first of them.
@@ -126,7 +125,7 @@ fn renew(
     (place, policy): (&Place, &LockPolicy),
     wanted: Wanted,
     packs: &[PackName],
-    around: &Around<'_>,
+    renewing: &lock::Context<'_>,
 ) -> Result<Row, LockError> {
     let now = SystemClock.now();
     let mut ledger = locks::ledger(context, place);
@@ -136,13 +135,13 @@ fn renew(
     let vanished = if snapshots.is_empty() { versions::vanished(place)? } else { None };
     keys.extend(snapshots);
     keys.extend(scope::packs(packs.iter().copied())?);
-    let mut plan = extend::plan(place, policy, &keys, &mut ledger, now, around)?;
+    let mut plan = extend::plan(place, policy, &keys, &mut ledger, now, renewing)?;
     plan.troubles.extend(vanished);
     let struck = Struck::of(place, now.minus(wanted.keep_evidence))?;
     plan.troubles.extend(struck.troubles(&keys));
     let done = match args.dry_run {
         true => Extended { renewed: 0, troubles: plan.troubles.clone() },
-        false => extend::execute(place, &plan, &mut ledger, around)?,
+        false => extend::execute(place, &plan, &mut ledger, renewing)?,
     };
     let _ = ledger.save(now);
     Ok(row(args, place, plan, done))

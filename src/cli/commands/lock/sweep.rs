@@ -12,7 +12,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::locks;
 use crate::maintain::lock::extend::Trouble;
 use crate::maintain::lock::sweep::{self, Swept};
-use crate::maintain::lock::{Around, LockError, Place};
+use crate::maintain::lock::{self, LockError, Place};
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
@@ -72,7 +72,7 @@ fn sweep_one(
         false => {
             let progress = context.output.progress();
             let interrupt = context.interrupt().map_err(|_| LockError::Interrupted)?;
-            let swept = sweep::execute(place, &plan, &Around { monitor: &progress, interrupt });
+            let swept = sweep::execute(place, &plan, &lock::Context { monitor: &progress, interrupt });
             progress.finish();
             swept?
         }

@@ -11,7 +11,7 @@ use crate::cli::commands::schedule::{PlaceArgs, is_meant};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::settings;
-use crate::schedule::files::{Around, MARK, Rights, Scheduler, Task};
+use crate::schedule::files::{Installation, MARK, Rights, Scheduler, Task};
 use crate::sys::command::{Input, Invocation};
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write_with, create_private_dir, remove_if_present};
@@ -50,10 +50,10 @@ impl Place {
     }
 
     pub fn files(&self, task: &Task, context: &Context) -> Result<Vec<(String, String)>, Failure> {
-        Ok(task.files(self.scheduler, &self.around(task, context)?))
+        Ok(task.files(self.scheduler, &self.installation(task, context)?))
     }
 
-    fn around(&self, task: &Task, context: &Context) -> Result<Around, Failure> {
+    fn installation(&self, task: &Task, context: &Context) -> Result<Installation, Failure> {
         let program = std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))?;
         let config = settings::locate(context.global.config.as_deref(), &context.environment)
             .and_then(|path| std::path::absolute(path).ok());
@@ -67,7 +67,7 @@ impl Place {
         ];
         let variables = variables.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
         let credentials = if self.has_key(task, context)? { Vec::new() } else { self.credentials() };
-        Ok(Around { program, variables, credentials, state_dir, is_root: self.is_root })
+        Ok(Installation { program, variables, credentials, state_dir, is_root: self.is_root })
     }
 
     /// Whether the configuration names a key of the task's repository.

@@ -260,6 +260,6 @@ pub fn call(
             invocation = invocation.variable(name, value);
         }
     }
-    invocation.surroundings.without.extend(KEYS.map(Into::into));
+    invocation.environment.without.extend(KEYS.map(Into::into));
     Ok(invocation.run(input, Some(context.interrupt()?))?)
 }

@@ -59,7 +59,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         unchanged: Option<EntryRecord<'c>>,
         is_source: bool,
     ) -> Result<(), BackupError> {
-        let notes = self.around.notes;
+        let notes = self.context.notes;
         notes.size(listed.stat.size);
         if let Some(old) = unchanged.filter(|old| self.is_there(old.line)) {
             notes.unmodified(&self.nodes[&slot.0].path, &listed);
@@ -75,7 +75,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             self.files.sources.insert(slot);
         }
         let Listed { name, stat } = listed;
-        let ignore_ctime = self.around.options.leniency.ignore_ctime;
+        let ignore_ctime = self.context.options.leniency.ignore_ctime;
         let job = FileJob { slot, dir: Arc::clone(&frame.scanned.dir), name, ignore_ctime };
         if self.files.is_one_file(&job.dir, &stat) {
             let link = (stat.dev, stat.ino);
@@ -98,7 +98,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         let size = stat.size;
         if size > SMALL_FILE_MAX_BYTES {
             self.send_batch()?;
-            return self.around.large.send(job).map_err(|_| self.worker_error());
+            return self.context.large.send(job).map_err(|_| self.worker_error());
         }
         self.files.batch.push(job);
         self.files.batch_bytes += size;
@@ -125,12 +125,12 @@ impl<'c> Assembler<'_, '_, 'c> {
 
     /// True if every chunk that `line` refers to is stored.
     fn is_there(&self, line: &[u8]) -> bool {
-        if self.around.all_there {
+        if self.context.all_there {
             return true;
         }
         let Ok(entry) = decode_entry(line, 1) else { return false };
         // A writer cannot read an indirect list, so the chunks in it are unknown.
-        !entry.chunks.indirect && entry.chunks.ids.iter().all(|id| self.around.storer.has(id))
+        !entry.chunks.indirect && entry.chunks.ids.iter().all(|id| self.context.storer.has(id))
     }
 
     pub(super) fn special(
@@ -141,7 +141,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         unchanged: Option<EntryRecord<'c>>,
         is_source: bool,
     ) -> Result<(), BackupError> {
-        self.around.notes.special();
+        self.context.notes.special();
         if let Some(old) = unchanged {
             return self.reuse(slot, &listed, old);
         }
@@ -149,7 +149,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         match made {
             Ok(entry) => {
                 if let Some(fault) = &entry.fault {
-                    self.around.notes.fault(&join(&self.nodes[&slot.0].path, &listed.name), fault);
+                    self.context.notes.fault(&join(&self.nodes[&slot.0].path, &listed.name), fault);
                     self.distrust(slot);
                 }
                 self.resolve(slot, EntryState::Fresh(Box::new(entry)))
@@ -164,7 +164,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         }
         self.files.batch_bytes = 0;
         let batch = std::mem::take(&mut self.files.batch);
-        self.around.jobs.send(Job::Batch(batch)).map_err(|_| self.worker_error())
+        self.context.jobs.send(Job::Batch(batch)).map_err(|_| self.worker_error())
     }
 
     pub(super) fn file_read(
@@ -179,7 +179,7 @@ impl<'c> Assembler<'_, '_, 'c> {
     }
 
     fn file_done(&mut self, slot: Slot, read: FileRead) -> Result<(), BackupError> {
-        let notes = self.around.notes;
+        let notes = self.context.notes;
         notes.read(read.read_bytes);
         let Some(node) = self.nodes.get_mut(&slot.0) else { return Err(BackupError::Worker) };
         let name = node.slots[slot.1].name.clone();
@@ -215,7 +215,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             && let Ok(old) = decode_entry(old, 1)
             && (Entry { hardlink: entry.hardlink, ..old }) == entry
         {
-            self.around.notes.read_the_same();
+            self.context.notes.read_the_same();
         }
         self.resolve(slot, EntryState::Fresh(Box::new(entry)))
     }
@@ -228,7 +228,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             // This name may have vanished or be unreadable while another name of the same file is fine.
             self.files.reading.insert(next.slot, link);
             self.files.links.insert(link, Linked::Waiting(waiting));
-            self.around.jobs.send(Job::Batch(vec![next])).map_err(|_| self.worker_error())?;
+            self.context.jobs.send(Job::Batch(vec![next])).map_err(|_| self.worker_error())?;
         }
         self.files.previous.remove(&slot);
         let is_source = self.files.sources.remove(&slot);
@@ -245,7 +245,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         } else if error.is_not_found() {
             self.miss(slot);
         } else {
-            self.around.notes.unreadable(&path, &error);
+            self.context.notes.unreadable(&path, &error);
         }
         self.resolve(slot, state)
     }

@@ -115,7 +115,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         self.looks.gone = changed.iter().filter(|dir| !dir.is_there()).map(|dir| dir.ino).collect();
         let again = |dir: &&Visited| self.looks.gone.contains(&dir.ino) && dir.is_there();
         let renamed = steady.iter().chain(&changed).filter(again);
-        renamed.for_each(|dir| self.around.notes.renamed(&dir.place.path()));
+        renamed.for_each(|dir| self.context.notes.renamed(&dir.place.path()));
         drop(steady);
         for look in 1..=LOOKS_MAX {
             let stirred = std::mem::take(&mut self.looks.stirred);
@@ -127,7 +127,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             for dir in &changed {
                 self.check()?;
                 // If the directory itself has vanished, its parent has changed as well.
-                let Ok(scanned) = self.around.walk.list_again(&dir.place, &dir.filter) else { continue };
+                let Ok(scanned) = self.context.walk.list_again(&dir.place, &dir.filter) else { continue };
                 let path = dir.place.path();
                 // A file that is renamed while a long directory is read may be listed under neither name.
                 if Stat::of_path(&path).is_ok_and(|now| now.ctime != scanned.stat.ctime) {
@@ -145,7 +145,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             }
         }
         for path in std::mem::take(&mut self.looks.missed).into_values() {
-            self.around.notes.vanished(&path);
+            self.context.notes.vanished(&path);
         }
         Ok(())
     }
@@ -162,7 +162,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         let Some((record, left_out)) = stored.as_deref().and_then(decode) else {
             if was_stirred {
                 let what = "it changed while it was read, and cannot be compared without the catalogue";
-                self.around.notes.fault(&path, what);
+                self.context.notes.fault(&path, what);
             }
             return None;
         };
@@ -181,7 +181,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             lacks = true;
         }
         let excluded = scanned.left_out();
-        let ignore_inode = self.around.options.leniency.ignore_inode;
+        let ignore_inode = self.context.options.leniency.ignore_inode;
         keep_missing(&mut scanned, &record, &left_out, ignore_inode);
         let is_missed = |found: &Found| self.looks.missed.contains_key(&found.listed.stat.ino);
         lacks = if is_last {
@@ -198,19 +198,19 @@ impl<'c> Assembler<'_, '_, 'c> {
             let what = "some of its entries kept being renamed, and are missing";
             node.left_out = LeftOut { rules: node.left_out.rules.take(), ..LeftOut::everything() };
             node.entry.fault = Some(what.into());
-            self.around.notes.fault(&path, what);
+            self.context.notes.fault(&path, what);
             return None;
         }
         for Found { listed, .. } in &scanned.entries {
             if listed.stat.kind == FileKind::Dir && self.looks.gone.contains(&listed.stat.ino) {
-                self.around.notes.renamed(&join(&path, &listed.name));
+                self.context.notes.renamed(&join(&path, &listed.name));
             }
         }
         node.left_out.names.extend(excluded.names);
         scanned.entries.retain(|found| replace(&mut node.slots, &found.listed.name));
         node.pending += 1;
         scanned.dir.rest();
-        let old = self.around.catalogue.and_then(|catalogue| catalogue.directory(&path));
+        let old = self.context.catalogue.and_then(|catalogue| catalogue.directory(&path));
         let old = old.map(|old| old.entries().collect()).unwrap_or_default();
         Some(Frame { node: number, scanned, old, old_at: 0 })
     }

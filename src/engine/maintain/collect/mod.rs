@@ -34,7 +34,7 @@ use crate::repo::snapshot::{self, Snapshot};
 use crate::repo::visible::Visibility;
 
 #[derive(Clone, Copy)]
-pub struct Collecting<'a> {
+pub struct Context<'a> {
     pub repository: &'a Repository,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
@@ -60,18 +60,18 @@ pub struct CollectOptions {
 
 /// Deletes what no snapshot needs. An error means that this run ended early: nothing that a snapshot needs
 /// was deleted, and the next run continues.
-pub fn collect(around: Collecting<'_>, options: CollectOptions) -> Result<CollectReport, CollectError> {
+pub fn collect(context: Context<'_>, options: CollectOptions) -> Result<CollectReport, CollectError> {
     let role = if options.repack.is_some() { Role::Restorer } else { Role::Maintainer };
-    around.repository.keyring().need(role, "collecting garbage")?;
-    let begun = around.clock.elapsed();
+    context.repository.keyring().need(role, "collecting garbage")?;
+    let begun = context.clock.elapsed();
     // Where another machine can write the same record, each look has to be a new one.
-    let repository = match around.repository.config().has_exclusive_create() {
-        true => around.repository.remembering(),
-        false => around.repository.clone(),
+    let repository = match context.repository.config().has_exclusive_create() {
+        true => context.repository.remembering(),
+        false => context.repository.clone(),
     };
-    let around = Collecting { repository: &repository, ..around };
+    let context = Context { repository: &repository, ..context };
     let mut run = Run {
-        around,
+        context,
         options,
         begun,
         newest: None,
@@ -81,7 +81,7 @@ pub fn collect(around: Collecting<'_>, options: CollectOptions) -> Result<Collec
     };
     let mut has_begun = false;
     loop {
-        if around.interrupt.is_set() {
+        if context.interrupt.is_set() {
             return Err(CollectError::Interrupted);
         }
         if run.is_late() {
@@ -109,7 +109,7 @@ pub fn collect(around: Collecting<'_>, options: CollectOptions) -> Result<Collec
             // Objects that another collector deletes in the meantime are not damage.
             Err(error) if error.is_gap() => {
                 if run.newest()?.epoch.number == newest.epoch.number {
-                    return Err(match around.repository.client().away().join(", ") {
+                    return Err(match context.repository.client().away().join(", ") {
                         away if away.is_empty() => error,
                         away => CollectError::Away { away },
                     });
@@ -127,7 +127,7 @@ pub fn collect(around: Collecting<'_>, options: CollectOptions) -> Result<Collec
 }
 
 struct Run<'a> {
-    around: Collecting<'a>,
+    context: Context<'a>,
     options: CollectOptions,
     begun: Duration,
     /// The record that this run has just written, while nothing newer is known.
@@ -158,7 +158,7 @@ impl Live {
 
 impl Run<'_> {
     fn is_late(&self) -> bool {
-        let taken = self.around.clock.elapsed().saturating_sub(self.begun);
+        let taken = self.context.clock.elapsed().saturating_sub(self.begun);
         self.options.max_time.is_some_and(|max| taken >= max)
     }
 
@@ -166,7 +166,7 @@ impl Run<'_> {
         if let Some(newest) = self.newest.take() {
             return Ok(newest);
         }
-        let repository = self.around.repository;
+        let repository = self.context.repository;
         let known = epoch_store::seen(&repository.history_dir());
         let newest = epoch_store::newest(repository.client(), repository.keyring())?;
         repository.check_seen(known, &newest.epoch)?;
@@ -176,9 +176,9 @@ impl Run<'_> {
     /// If the store does not let exactly one of two racing writers of a record win, only one machine may
     /// collect garbage: the one that wrote the newest record.
     fn check_machine(&self, newest: &Epoch) -> Result<(), CollectError> {
-        let is_exclusive = self.around.repository.config().has_exclusive_create();
+        let is_exclusive = self.context.repository.config().has_exclusive_create();
         // A record without a machine means that nothing has been collected yet.
-        let is_free = newest.host.is_empty() || newest.host == self.around.machine;
+        let is_free = newest.host.is_empty() || newest.host == self.context.machine;
         if is_exclusive || is_free || self.options.takes_over {
             return Ok(());
         }
@@ -187,7 +187,7 @@ impl Run<'_> {
 
     /// Writes a record; returns false if another collector was faster.
     fn write(&mut self, epoch: &Epoch) -> Result<bool, CollectError> {
-        let repository = self.around.repository;
+        let repository = self.context.repository;
         let known = epoch_store::seen(&repository.history_dir());
         self.newest = epoch_store::advance(repository.client(), repository.keyring(), epoch)?;
         if let Some(newest) = &self.newest {
@@ -197,12 +197,12 @@ impl Run<'_> {
     }
 
     fn successor(&self, newest: &Newest) -> Epoch {
-        epoch_store::successor(newest, self.around.machine, self.around.clock.now())
+        epoch_store::successor(newest, self.context.machine, self.context.clock.now())
     }
 
     /// The valid snapshots, from a new listing.
     fn live(&self) -> Result<Live, CollectError> {
-        let repository = self.around.repository;
+        let repository = self.context.repository;
         let (client, keyring) = (repository.client(), repository.keyring());
         let visibility = Visibility::read(client, keyring)?;
         if let Some((key, what)) = visibility.decisions.damaged.first() {
@@ -233,7 +233,7 @@ impl Run<'_> {
         doomed: &HashSet<PackName>,
         before: Option<&Survey>,
     ) -> Result<(Survey, Marked), CollectError> {
-        let Collecting { repository, monitor, interrupt, .. } = self.around;
+        let Context { repository, monitor, interrupt, .. } = self.context;
         monitor.event(Event::Stage("finding out what is needed"));
         // The index is read after the snapshots were listed, so it contains everything that they need.
         let mut survey = repository.clone().survey(doomed)?;
@@ -262,7 +262,7 @@ impl Run<'_> {
     /// The packs of a list; empty if there is no list.
     fn packs(&self, list: Option<ListName>) -> Result<HashSet<PackName>, CollectError> {
         let Some(list) = list else { return Ok(HashSet::new()) };
-        epoch_store::read_packs(self.around.repository.client(), &list).map_err(|error| match error {
+        epoch_store::read_packs(self.context.repository.client(), &list).map_err(|error| match error {
             // Or another collector has continued and removed the list: `collect` checks that.
             EpochError::Store(error) if error.is_not_found() => {
                 EpochError::Damaged { key: list.key(), what: "it is missing".into() }.into()
@@ -278,7 +278,7 @@ impl Run<'_> {
         if let Some(limits) = &self.options.repack {
             let wasteful = repack::choose(&survey.stored, &marked.needed, &marked.wasteful()?, limits);
             if !wasteful.is_empty() {
-                repack::repack(&survey, &marked, &wasteful, self.around.monitor, self.around.interrupt)?;
+                repack::repack(&survey, &marked, &wasteful, self.context.monitor, self.context.interrupt)?;
                 self.report.packs_repacked += wasteful.len() as u64;
                 // Their chunks are in other packs now, so they are not needed any more.
                 (survey, marked) = self.mark(&live, &wasteful, &HashSet::new(), Some(&survey))?;
@@ -290,8 +290,8 @@ impl Run<'_> {
         // Rows of deleted segments, which only this machine's cache has, do not count.
         let indexed = survey.indexed.index().described();
         // Packs that too few replicas have are garbage as well.
-        let listed = match self.around.repository.client().store().replicas() {
-            Some(_) => self.around.repository.client().list("packs/")?,
+        let listed = match self.context.repository.client().store().replicas() {
+            Some(_) => self.context.repository.client().list("packs/")?,
             None => Vec::new(),
         };
         let thin = listed.iter().filter_map(|meta| pack_name(meta.key.as_str()));
@@ -301,7 +301,7 @@ impl Run<'_> {
         if unneeded.is_empty() && live.hidden == 0 {
             return Ok(false);
         }
-        let list = epoch_store::write_list(self.around.repository.client(), newest.next, unneeded)?;
+        let list = epoch_store::write_list(self.context.repository.client(), newest.next, unneeded)?;
         let epoch = self.successor(newest).condemn(list);
         if self.write(&epoch)? {
             *has_begun = true;
@@ -313,7 +313,7 @@ impl Run<'_> {
     /// Raises the floor once earlier backups have ended. Safety does not require this wait: a backup that
     /// began below the floor starts over. But without it, a long first backup would never finish.
     fn raise(&mut self, newest: &Newest) -> Result<bool, CollectError> {
-        let waiting = sweep::sessions_before(&self.around, &newest.epoch, self.options.patience)?;
+        let waiting = sweep::sessions_before(&self.context, &newest.epoch, self.options.patience)?;
         if !waiting.is_empty() {
             self.report.waits_for = waiting;
             self.report.ending = Ending::Waits;
@@ -341,7 +341,7 @@ impl Run<'_> {
         if live.visibility.epoch.number != newest.epoch.number {
             return Ok(true);
         }
-        let client = self.around.repository.client();
+        let client = self.context.repository.client();
         // Later snapshots are valid without the ledger. It names them so that their loss is noticed, and the
         // gaps that this collection leaves before them are not taken for one.
         let later = live.forgotten.iter().filter(|snapshot| snapshot.epoch >= newest.epoch.floor);
@@ -359,12 +359,12 @@ impl Run<'_> {
     /// epoch record. Deleting comes first, because there may be no space for anything else.
     fn delete(&mut self, newest: &Newest) -> Result<bool, CollectError> {
         let doomed = self.packs(newest.epoch.doomed)?;
-        let Collecting { repository, monitor, .. } = self.around;
+        let Context { repository, monitor, .. } = self.context;
         monitor.event(Event::Stage("deleting"));
-        self.report.snapshots_deleted += sweep::void_snapshots(&self.around)?;
-        let (begun, clock, max) = (self.begun, self.around.clock, self.options.max_time);
+        self.report.snapshots_deleted += sweep::void_snapshots(&self.context)?;
+        let (begun, clock, max) = (self.begun, self.context.clock, self.options.max_time);
         let is_late = || max.is_some_and(|max| clock.elapsed().saturating_sub(begun) >= max);
-        let swept = sweep::packs(&self.around, &doomed, &is_late)?;
+        let swept = sweep::packs(&self.context, &doomed, &is_late)?;
         self.report.packs_deleted += swept.deleted;
         self.report.bytes_freed += swept.bytes;
         if swept.left > 0 {
@@ -390,13 +390,13 @@ impl Run<'_> {
 
     /// Removes obsolete records.
     fn clear_away(&mut self) -> Result<(), CollectError> {
-        let (newest, around, patience) = (self.newest()?, self.around, self.options.patience);
-        let client = around.repository.client();
+        let (newest, context, patience) = (self.newest()?, self.context, self.options.patience);
+        let client = context.repository.client();
         let (decisions, (sessions, epochs)) = client.beside(
-            || sweep::decisions(&around),
+            || sweep::decisions(&context),
             || {
                 client.beside(
-                    || sweep::dead_sessions(&around, patience),
+                    || sweep::dead_sessions(&context, patience),
                     || epoch_store::clear_away(client, &newest.epoch),
                 )
             },

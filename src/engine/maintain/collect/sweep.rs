@@ -10,7 +10,7 @@ use crate::base::ids::{PackName, SnapshotId};
 use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::crypto::sign::PublicKey;
-use crate::maintain::collect::Collecting;
+use crate::maintain::collect::Context;
 use crate::maintain::collect::error::CollectError;
 use crate::pack::reader::pack_name;
 use crate::repo::epoch::Epoch;
@@ -31,8 +31,8 @@ pub(super) fn delete_all(client: &Client, keys: &[Key]) -> Result<(), StoreError
 }
 
 /// The session records among `listed`, each with the key that signed it.
-fn sessions(around: &Collecting<'_>, listed: Vec<ObjectMeta>) -> Vec<(Key, SessionRecord, PublicKey)> {
-    let (client, keyring) = (around.repository.client(), around.repository.keyring());
+fn sessions(context: &Context<'_>, listed: Vec<ObjectMeta>) -> Vec<(Key, SessionRecord, PublicKey)> {
+    let (client, keyring) = (context.repository.client(), context.repository.keyring());
     let mut sessions = Vec::new();
     for meta in listed {
         if parse_session_key(meta.key.as_str()).is_none() {
@@ -54,15 +54,15 @@ fn is_dead(record: &SessionRecord, now: Timestamp, patience: Duration) -> bool {
 
 /// The hosts of backups that began before `epoch` and may still be running.
 pub fn sessions_before(
-    around: &Collecting<'_>,
+    context: &Context<'_>,
     epoch: &Epoch,
     patience: Duration,
 ) -> Result<Vec<String>, CollectError> {
-    let now = around.clock.now();
+    let now = context.clock.now();
     let lives = |record: &SessionRecord| record.started <= epoch.time && !is_dead(record, now, patience);
     // A record that only a few replicas have is of a backup that never began, or of one that has ended.
-    let listed = around.repository.client().list_stored(SESSIONS_PREFIX)?;
-    let mut hosts: Vec<String> = sessions(around, listed)
+    let listed = context.repository.client().list_stored(SESSIONS_PREFIX)?;
+    let mut hosts: Vec<String> = sessions(context, listed)
         .into_iter()
         .filter(|(_, record, signer)| lives(record) && !epoch.revoked.contains(signer))
         .map(|(_, record, _)| record.host)
@@ -73,18 +73,19 @@ pub fn sessions_before(
 }
 
 /// Removes the session records of dead backups.
-pub fn dead_sessions(around: &Collecting<'_>, patience: Duration) -> Result<(), CollectError> {
-    let now = around.clock.now();
-    let listed = around.repository.client().list(SESSIONS_PREFIX)?;
-    for (key, ..) in sessions(around, listed).iter().filter(|(_, record, _)| is_dead(record, now, patience)) {
-        around.repository.client().delete(key)?;
+pub fn dead_sessions(context: &Context<'_>, patience: Duration) -> Result<(), CollectError> {
+    let now = context.clock.now();
+    let listed = context.repository.client().list(SESSIONS_PREFIX)?;
+    for (key, ..) in sessions(context, listed).iter().filter(|(_, record, _)| is_dead(record, now, patience))
+    {
+        context.repository.client().delete(key)?;
     }
     Ok(())
 }
 
 /// Deletes void snapshots, which can never become valid again.
-pub fn void_snapshots(around: &Collecting<'_>) -> Result<u64, CollectError> {
-    let (client, keyring) = (around.repository.client(), around.repository.keyring());
+pub fn void_snapshots(context: &Context<'_>) -> Result<u64, CollectError> {
+    let (client, keyring) = (context.repository.client(), context.repository.keyring());
     let visibility = Visibility::read(client, keyring)?;
     let mut void = Vec::new();
     for entry in
@@ -104,8 +105,8 @@ pub fn void_snapshots(around: &Collecting<'_>) -> Result<u64, CollectError> {
 }
 
 /// Removes decisions about deleted snapshots.
-pub fn decisions(around: &Collecting<'_>) -> Result<(), CollectError> {
-    let (client, keyring) = (around.repository.client(), around.repository.keyring());
+pub fn decisions(context: &Context<'_>) -> Result<(), CollectError> {
+    let (client, keyring) = (context.repository.client(), context.repository.keyring());
     let decisions = crate::repo::forget::Decisions::read(client, keyring)?;
     if decisions.all.is_empty() {
         return Ok(());
@@ -127,11 +128,11 @@ pub struct Swept {
 
 /// Deletes the packs `doomed` until `is_late`, and verifies that they are gone.
 pub fn packs(
-    around: &Collecting<'_>,
+    context: &Context<'_>,
     doomed: &HashSet<PackName>,
     is_late: &(dyn Fn() -> bool + Sync),
 ) -> Result<Swept, CollectError> {
-    let client = around.repository.client();
+    let client = context.repository.client();
     let stored = || -> Result<Vec<ObjectMeta>, CollectError> {
         let is_doomed =
             |meta: &ObjectMeta| pack_name(meta.key.as_str()).is_some_and(|name| doomed.contains(&name));
@@ -139,7 +140,7 @@ pub fn packs(
     };
     let there = stored()?;
     let delete = |meta: &ObjectMeta| {
-        if is_late() || around.interrupt.is_set() {
+        if is_late() || context.interrupt.is_set() {
             return Ok(None);
         }
         client.delete(&meta.key).map(|()| Some(meta.size))

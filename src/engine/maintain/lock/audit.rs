@@ -12,7 +12,7 @@ use crate::base::time::Timestamp;
 use crate::maintain::lock::ledger::Ledger;
 use crate::maintain::lock::references::{Needing, References};
 use crate::maintain::lock::versions::Struck;
-use crate::maintain::lock::{Around, LockError, Place, for_all, scope};
+use crate::maintain::lock::{Context, LockError, Place, for_all, scope};
 use crate::pack::reader::pack_key;
 use crate::repo::snapshot::object_key;
 use crate::store::error::StoreError;
@@ -130,7 +130,7 @@ pub fn audit(
     question: Question,
     ledger: &mut Ledger,
     now: Timestamp,
-    around: &Around<'_>,
+    context: &Context<'_>,
 ) -> Result<PlaceAudit, LockError> {
     let needed = now.plus(question.within);
     let guard = match place.client.store().vault() {
@@ -139,7 +139,7 @@ pub fn audit(
     };
     let records = scope::records(place, question.keep_evidence, now)?;
     let struck = Struck::of(place, now.minus(question.keep_evidence))?;
-    let asked = ask(place, references, (records, &struck), &guard, around)?;
+    let asked = ask(place, references, (records, &struck), &guard, context)?;
     for (key, held) in &asked.held {
         ledger.note(key, held.retention());
     }
@@ -292,7 +292,7 @@ fn ask(
     references: &References,
     (records, struck): (Vec<Key>, &Struck),
     guard: &Guard,
-    around: &Around<'_>,
+    context: &Context<'_>,
 ) -> Result<Asked, LockError> {
     let common = scope::common(place)?;
     let mut keys = common.clone();
@@ -301,7 +301,7 @@ fn ask(
     for needing in references.snapshots() {
         keys.push(own_key(needing)?);
     }
-    around.monitor.event(Event::Stage("looking at locks"));
+    context.monitor.event(Event::Stage("looking at locks"));
     let vault = place.client.store().vault().filter(|_| guard.object_lock != Some(false));
     let look = |key: &Key| match vault {
         Some(vault) => place.client.finish(vault.retention(key, None)),
@@ -309,7 +309,7 @@ fn ask(
         None => place.client.stat(key).map(|_| None),
     };
     let mut held = HashMap::with_capacity(keys.len());
-    for (key, answer) in keys.iter().zip(for_all(&keys, around, look)?) {
+    for (key, answer) in keys.iter().zip(for_all(&keys, context, look)?) {
         let one = match answer {
             // The lock on the present object does not protect the original.
             Ok(_) if struck.overwritten.contains(key.as_str()) => Held::Overwritten,

@@ -6,7 +6,7 @@ use crate::base::error_kind::chain;
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::maintain::lock::ledger::Ledger;
-use crate::maintain::lock::{Around, LockError, Place, for_all};
+use crate::maintain::lock::{Context, LockError, Place, for_all};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::vault::{LockPolicy, Retention};
@@ -57,7 +57,7 @@ pub fn plan(
     keys: &[Key],
     ledger: &mut Ledger,
     now: Timestamp,
-    around: &Around<'_>,
+    context: &Context<'_>,
 ) -> Result<ExtendPlan, LockError> {
     let vault = place.vault()?;
     for (key, retention) in vault.take_granted() {
@@ -67,9 +67,9 @@ pub fn plan(
     let is_known = |key: &Key| ledger.get(key.as_str()).is_some_and(|known| is_enough(known, policy, now));
     let unknown: Vec<Key> = keys.iter().filter(|key| !is_known(key)).cloned().collect();
     plan.asked = unknown.len() as u64;
-    around.monitor.event(Event::Stage("looking at locks"));
+    context.monitor.event(Event::Stage("looking at locks"));
     let ask = |key: &Key| place.client.finish(vault.retention(key, None));
-    for (key, answer) in unknown.iter().zip(for_all(&unknown, around, ask)?) {
+    for (key, answer) in unknown.iter().zip(for_all(&unknown, context, ask)?) {
         let before = match answer {
             Ok(before) => before,
             // Credentials without the right to read locks may still be able to set them.
@@ -103,13 +103,13 @@ pub fn execute(
     place: &Place,
     plan: &ExtendPlan,
     ledger: &mut Ledger,
-    around: &Around<'_>,
+    context: &Context<'_>,
 ) -> Result<Extended, LockError> {
     let vault = place.vault()?;
-    around.monitor.event(Event::Stage("renewing locks"));
+    context.monitor.event(Event::Stage("renewing locks"));
     let renew = |renewal: &Renewal| place.client.finish(vault.retain(&renewal.key, renewal.after));
     let mut done = Extended { renewed: 0, troubles: plan.troubles.clone() };
-    for (renewal, result) in plan.renewals.iter().zip(for_all(&plan.renewals, around, renew)?) {
+    for (renewal, result) in plan.renewals.iter().zip(for_all(&plan.renewals, context, renew)?) {
         match result {
             Ok(()) => {
                 done.renewed += 1;

@@ -91,7 +91,7 @@ pub fn load_index(repository: Repository) -> Result<IndexedRepository, OpenError
 
 /// The monitor and the interrupt of an operation.
 #[derive(Clone, Copy)]
-pub struct Around<'a> {
+pub struct Context<'a> {
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
 }
@@ -100,16 +100,16 @@ pub struct Around<'a> {
 /// it early.
 pub fn for_all<T: Sync, R: Send>(
     items: &[T],
-    around: &Around<'_>,
+    context: &Context<'_>,
     work: impl Fn(&T) -> R + Sync,
 ) -> Result<Vec<R>, LockError> {
-    around.monitor.event(Event::Total { files: items.len() as u64, bytes: 0 });
+    context.monitor.event(Event::Total { files: items.len() as u64, bytes: 0 });
     parallel::try_map(AT_ONCE, items, |item| {
-        if around.interrupt.is_set() {
+        if context.interrupt.is_set() {
             return Err(LockError::Interrupted);
         }
         let result = work(item);
-        around.monitor.event(Event::Advance { files: 1, bytes: 0 });
+        context.monitor.event(Event::Advance { files: 1, bytes: 0 });
         Ok(result)
     })
 }

@@ -12,7 +12,7 @@ use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::maintain::lock::extend::Trouble;
 use crate::maintain::lock::protect::{Damaged, Protected};
-use crate::maintain::lock::{Around, LockError};
+use crate::maintain::lock::{Context, LockError};
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::object_key;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
@@ -60,7 +60,7 @@ struct Level {
 
 struct Walk<'a> {
     repository: &'a IndexedRepository,
-    around: &'a Around<'a>,
+    context: &'a Context<'a>,
     numbers: HashMap<PackName, u32>,
     seen: HashMap<[u8; 16], u32>,
     found: References,
@@ -72,20 +72,20 @@ impl References {
     pub fn of(
         repository: &IndexedRepository,
         protected: Protected,
-        around: &Around<'_>,
+        context: &Context<'_>,
     ) -> Result<Self, LockError> {
         let Protected { snapshots, damaged } = protected;
         let (numbers, seen) = (HashMap::new(), HashMap::new());
         let found = References { damaged, ..References::default() };
-        let mut walk = Walk { repository, around, numbers, seen, found };
-        around.monitor.event(Event::Total { files: snapshots.len() as u64, bytes: 0 });
+        let mut walk = Walk { repository, context, numbers, seen, found };
+        context.monitor.event(Event::Total { files: snapshots.len() as u64, bytes: 0 });
         for snapshot in &snapshots {
-            around.monitor.event(Event::Current(&snapshot.id.short()));
+            context.monitor.event(Event::Current(&snapshot.id.short()));
             // `snapshot::decode` rejects a record without a root.
             let root = walk.tree(&snapshot.root.read().unwrap_or_default())?;
             let (id, host, time) = (snapshot.id, snapshot.host.clone(), snapshot.time);
             walk.found.snapshots.push(Needing { id, host, time, root });
-            around.monitor.event(Event::Advance { files: 1, bytes: 0 });
+            context.monitor.event(Event::Advance { files: 1, bytes: 0 });
         }
         Ok(walk.found)
     }
@@ -180,7 +180,7 @@ impl Walk<'_> {
 
     /// Enters the tree `list`; returns its index at once if it was seen before or cannot be read.
     fn enter(&mut self, list: &ChunkList, levels: &mut Vec<Level>) -> Result<Option<u32>, LockError> {
-        if self.around.interrupt.is_set() {
+        if self.context.interrupt.is_set() {
             return Err(LockError::Interrupted);
         }
         let key = list.key(b"");

@@ -12,7 +12,7 @@ use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::maintain::lock::extend::{Trouble, trouble};
 use crate::maintain::lock::versions::{is_deleted_record, is_ours, is_overwritten};
-use crate::maintain::lock::{Around, LockError, Place, for_all};
+use crate::maintain::lock::{Context, LockError, Place, for_all};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::past::by_key;
@@ -115,9 +115,9 @@ fn of_one(versions: &[ObjectVersion], before: Timestamp, kept: &mut u64) -> Hidd
 }
 
 /// Executes `plan`. Locked versions are kept and counted.
-pub fn execute(place: &Place, plan: &SweepPlan, around: &Around<'_>) -> Result<Swept, LockError> {
+pub fn execute(place: &Place, plan: &SweepPlan, context: &Context<'_>) -> Result<Swept, LockError> {
     let vault = place.vault()?;
-    around.monitor.event(Event::Stage("clearing away"));
+    context.monitor.event(Event::Stage("clearing away"));
     let delete = |hidden: &Hidden| {
         let mut swept = Swept::default();
         let all = match place.client.finish(vault.versions(hidden.key.as_str())) {
@@ -134,7 +134,7 @@ pub fn execute(place: &Place, plan: &SweepPlan, around: &Around<'_>) -> Result<S
     };
     let mut total = Swept::default();
     let mut troubles = BTreeMap::new();
-    for swept in for_all(&plan.hidden, around, delete)? {
+    for swept in for_all(&plan.hidden, context, delete)? {
         total.versions += swept.versions;
         total.bytes = total.bytes.saturating_add(swept.bytes);
         total.markers += swept.markers;

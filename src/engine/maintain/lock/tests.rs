@@ -15,7 +15,7 @@ use crate::maintain::lock::ledger::Ledger;
 use crate::maintain::lock::protect::{self, Protected};
 use crate::maintain::lock::references::References;
 use crate::maintain::lock::versions::{self, Struck};
-use crate::maintain::lock::{Around, Place, load_index, scope, sweep};
+use crate::maintain::lock::{Context, Place, load_index, scope, sweep};
 use crate::pack::reader::pack_name;
 use crate::repo::{epoch_store, snapshot};
 use crate::store::client::Client;
@@ -59,10 +59,10 @@ fn in_days(fake: &Fake, days: i64) -> Option<Timestamp> {
 /// Plans and renews; returns the plan.
 fn renew(fake: &Fake, place: &Place, keys: &[Key], ledger: &mut Ledger) -> ExtendPlan {
     let interrupt = Interrupt::default();
-    let around = Around { monitor: &Silent, interrupt: &interrupt };
+    let context = Context { monitor: &Silent, interrupt: &interrupt };
     let policy = place.policy().unwrap();
-    let plan = extend::plan(place, &policy, keys, ledger, fake.time(), &around).unwrap();
-    let done = extend::execute(place, &plan, ledger, &around).unwrap();
+    let plan = extend::plan(place, &policy, keys, ledger, fake.time(), &context).unwrap();
+    let done = extend::execute(place, &plan, ledger, &context).unwrap();
     assert_eq!(done.renewed, plan.renewals.len() as u64, "{done:?}");
     plan
 }
@@ -167,7 +167,7 @@ fn a_sweep_takes_what_was_hidden_long_ago_and_is_free_and_nothing_comes_to_light
     let fake = Fake::locking();
     let place = place(fake.store(LOCK));
     let interrupt = Interrupt::default();
-    let around = Around { monitor: &Silent, interrupt: &interrupt };
+    let context = Context { monitor: &Silent, interrupt: &interrupt };
     let month = Duration::from_secs(30 * 86_400);
     for name in ["packs/00/old", "sessions/old", "index/kept", "sessions/young"] {
         put(&place, name);
@@ -178,7 +178,7 @@ fn a_sweep_takes_what_was_hidden_long_ago_and_is_free_and_nothing_comes_to_light
     place.client.delete(&key("sessions/old")).unwrap();
     let sweep = |expected: (u64, u64, u64)| {
         let plan = sweep::plan(&place, month, QUESTION.keep_evidence, fake.time()).unwrap();
-        let swept = sweep::execute(&place, &plan, &around).unwrap();
+        let swept = sweep::execute(&place, &plan, &context).unwrap();
         assert_eq!((swept.versions, swept.markers, swept.locked), expected, "{swept:?} {plan:?}");
     };
     sweep((0, 0, 0));
@@ -233,11 +233,11 @@ fn a_tree_or_a_record_that_cannot_be_read_costs_nothing_else_its_lock() {
     let garbage = key(&snapshot_name("three", 7));
     fixture.client.create(&garbage, Bytes::from_static(b"garbage")).unwrap();
     let interrupt = Interrupt::default();
-    let around = Around { monitor: &Silent, interrupt: &interrupt };
+    let context = Context { monitor: &Silent, interrupt: &interrupt };
     let found = protected(&fixture);
     assert_eq!((found.snapshots.len(), found.damaged.len()), (2, 1));
     let repository = fixture.open();
-    let references = References::of(&repository, found, &around).unwrap();
+    let references = References::of(&repository, found, &context).unwrap();
     let (packs, troubles) = references.to_lock(&repository).unwrap();
     let kept: Vec<Key> = scope::packs(packs).unwrap();
     for key in [ChunkKind::Data, ChunkKind::Meta].iter().flat_map(|kind| fixture.packs_of(*kind)) {
@@ -252,9 +252,9 @@ fn what_is_whole_has_no_more_locked_than_it_needs() {
     let mut fixture = Fixture::new();
     fixture.backup("one", &Spec::default().file("dir/a", &noise(1, 50_000)));
     let interrupt = Interrupt::default();
-    let around = Around { monitor: &Silent, interrupt: &interrupt };
+    let context = Context { monitor: &Silent, interrupt: &interrupt };
     let repository = fixture.open();
-    let none = References::of(&repository, Protected::default(), &around).unwrap();
+    let none = References::of(&repository, Protected::default(), &context).unwrap();
     let (packs, troubles) = none.to_lock(&repository).unwrap();
     assert!(packs.is_empty() && troubles.is_empty(), "{packs:?} {troubles:?}");
 }
@@ -267,11 +267,11 @@ fn an_audit_is_not_content_with_what_was_overwritten_nor_with_no_snapshot_at_all
     let place = place(fake.store(LOCK));
     fixture.keys("").iter().for_each(|key| place.client.create(key, fixture.get(key)).unwrap());
     let interrupt = Interrupt::default();
-    let around = Around { monitor: &Silent, interrupt: &interrupt };
+    let context = Context { monitor: &Silent, interrupt: &interrupt };
     let audited = |references: &References| -> PlaceAudit {
-        audit::audit(&place, references, QUESTION, &mut Ledger::default(), fake.time(), &around).unwrap()
+        audit::audit(&place, references, QUESTION, &mut Ledger::default(), fake.time(), &context).unwrap()
     };
-    let references = References::of(&fixture.open(), protected(&fixture), &around).unwrap();
+    let references = References::of(&fixture.open(), protected(&fixture), &context).unwrap();
     let whole = audited(&references);
     assert!(whole.is_met() && whole.snapshots.len() == 1, "{whole:?}");
     assert!(!audited(&References::default()).is_met(), "nothing is protected");
@@ -308,7 +308,7 @@ fn a_sweep_keeps_what_lies_beneath_an_overwritten_pack_and_what_was_brought_back
     let fake = Fake::locking();
     let place = place(fake.store(LOCK));
     let interrupt = Interrupt::default();
-    let around = Around { monitor: &Silent, interrupt: &interrupt };
+    let context = Context { monitor: &Silent, interrupt: &interrupt };
     let month = Duration::from_secs(30 * 86_400);
     let (struck, hidden) = (key("packs/00/struck"), key("packs/00/hidden"));
     put(&place, struck.as_str());
@@ -325,7 +325,7 @@ fn a_sweep_keeps_what_lies_beneath_an_overwritten_pack_and_what_was_brought_back
     let marker = place.client.finish(vault.versions(hidden.as_str())).unwrap().remove(0);
     assert!(marker.is_marker);
     place.client.finish(vault.delete_version(&hidden, &marker.id)).unwrap();
-    let swept = sweep::execute(&place, &plan, &around).unwrap();
+    let swept = sweep::execute(&place, &plan, &context).unwrap();
     assert_eq!((swept.versions, swept.markers, swept.troubles.len()), (0, 0, 0), "{swept:?}");
     assert_eq!(place.client.get(&hidden).unwrap(), "body");
     // Overwritten with the original contents, there is nothing worth keeping below.
@@ -343,10 +343,11 @@ fn evidence_stays_locked_for_as_long_as_it_is_to_be_kept_and_an_audit_tells_when
     let place = place(fake.store(LOCK));
     fixture.keys("").iter().for_each(|key| place.client.create(key, fixture.get(key)).unwrap());
     let interrupt = Interrupt::default();
-    let around = Around { monitor: &Silent, interrupt: &interrupt };
-    let references = References::of(&fixture.open(), protected(&fixture), &around).unwrap();
-    let audited =
-        || audit::audit(&place, &references, QUESTION, &mut Ledger::default(), fake.time(), &around).unwrap();
+    let context = Context { monitor: &Silent, interrupt: &interrupt };
+    let references = References::of(&fixture.open(), protected(&fixture), &context).unwrap();
+    let audited = || {
+        audit::audit(&place, &references, QUESTION, &mut Ledger::default(), fake.time(), &context).unwrap()
+    };
     let (drill, runbook) = ("evidence/runs/r-1/journal-00000000", "runbooks/site/00000001");
     put(&place, drill);
     put(&place, runbook);
@@ -382,15 +383,15 @@ fn evidence_and_runbooks_that_somebody_deleted_are_told_and_outlive_a_sweep_unti
     let place = place(fake.store(LOCK));
     fixture.keys("").iter().for_each(|key| place.client.create(key, fixture.get(key)).unwrap());
     let interrupt = Interrupt::default();
-    let around = Around { monitor: &Silent, interrupt: &interrupt };
-    let references = References::of(&fixture.open(), protected(&fixture), &around).unwrap();
+    let context = Context { monitor: &Silent, interrupt: &interrupt };
+    let references = References::of(&fixture.open(), protected(&fixture), &context).unwrap();
     let records = ["evidence/runs/r-1/journal-00000000", "runbooks/site/00000001"];
     records.iter().for_each(|name| put(&place, name));
     fake.pass(10);
     records.iter().for_each(|name| place.client.delete(&key(name)).unwrap());
     // All snapshots are covered, and the plain listing shows neither object.
     let audit =
-        audit::audit(&place, &references, QUESTION, &mut Ledger::default(), fake.time(), &around).unwrap();
+        audit::audit(&place, &references, QUESTION, &mut Ledger::default(), fake.time(), &context).unwrap();
     assert_eq!(audit.records, RecordCover { objects: 2, losing: 0, uncovered: 2 }, "{audit:?}");
     assert!(!audit.is_met() && audit.snapshots.iter().all(|one| one.cover == Cover::Covered), "{audit:?}");
     let missing: Vec<&str> =
@@ -404,7 +405,7 @@ fn evidence_and_runbooks_that_somebody_deleted_are_told_and_outlive_a_sweep_unti
     let day = Duration::from_secs(86_400);
     let sweep = || {
         let plan = sweep::plan(&place, day, QUESTION.keep_evidence, fake.time()).unwrap();
-        sweep::execute(&place, &plan, &around).unwrap();
+        sweep::execute(&place, &plan, &context).unwrap();
         plan.deleted.iter().map(Key::to_string).collect::<Vec<_>>()
     };
     fake.pass(60 * DAY);
@@ -436,8 +437,8 @@ fn sizes_that_no_server_has_add_up_to_nothing_worse_than_a_large_number() {
     let then = Timestamp { seconds: fake.now() - 101 * DAY, nanos: 0 };
     crate::maintain::recover::compare(&place, then).unwrap();
     let interrupt = Interrupt::default();
-    let around = Around { monitor: &Silent, interrupt: &interrupt };
-    let swept = sweep::execute(&place, &plan, &around).unwrap();
+    let context = Context { monitor: &Silent, interrupt: &interrupt };
+    let swept = sweep::execute(&place, &plan, &context).unwrap();
     assert_eq!((swept.versions, swept.bytes), (4, u64::MAX), "{swept:?}");
 }
 
@@ -455,7 +456,7 @@ fn a_condemned_pack_is_not_renewed_unless_a_snapshot_needs_it_after_all() {
     let live = repository.index().live_packs();
     assert!(!live.contains(&condemned) && !live.is_empty(), "{live:?}");
     let interrupt = Interrupt::default();
-    let around = Around { monitor: &Silent, interrupt: &interrupt };
-    let references = References::of(&repository, protected(&fixture), &around).unwrap();
+    let context = Context { monitor: &Silent, interrupt: &interrupt };
+    let references = References::of(&repository, protected(&fixture), &context).unwrap();
     assert!(references.packs().contains(&condemned));
 }

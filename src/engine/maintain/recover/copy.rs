@@ -3,7 +3,7 @@
 use crate::base::monitor::Event;
 use crate::maintain::budget::Budget;
 use crate::maintain::lock::extend::{Trouble, trouble};
-use crate::maintain::lock::{Around, LockError, for_all};
+use crate::maintain::lock::{Context, LockError, for_all};
 use crate::maintain::recover::{BUDGET_BYTES, check_size, is_wanted};
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
@@ -25,17 +25,17 @@ pub struct Copied {
 
 /// Copies all objects of the repository in `past`, a store as it was, to `target`. Identical objects are
 /// skipped, so that an interrupted copy can continue. Snapshots are copied last.
-pub fn copy(past: &Client, target: &Client, around: &Around<'_>) -> Result<Copied, LockError> {
+pub fn copy(past: &Client, target: &Client, context: &Context<'_>) -> Result<Copied, LockError> {
     let all = past.list("").map_err(LockError::Store)?;
     let wanted: Vec<ObjectMeta> = all.into_iter().filter(|meta| is_wanted(&meta.key)).collect();
     let is_snapshot = |meta: &ObjectMeta| meta.key.as_str().starts_with("snapshots/");
     let (last, first): (Vec<ObjectMeta>, Vec<ObjectMeta>) = wanted.into_iter().partition(is_snapshot);
-    around.monitor.event(Event::Stage("copying"));
+    context.monitor.event(Event::Stage("copying"));
     let budget = Budget::new(BUDGET_BYTES);
     let mut copied = Copied::default();
     for group in [first, last] {
         let work = |meta: &ObjectMeta| copy_one(past, target, meta, &budget);
-        for (meta, result) in group.iter().zip(for_all(&group, around, work)?) {
+        for (meta, result) in group.iter().zip(for_all(&group, context, work)?) {
             match result {
                 Ok(true) => {
                     copied.objects += 1;

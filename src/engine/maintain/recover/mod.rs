@@ -23,7 +23,7 @@ use crate::base::time::Timestamp;
 use crate::maintain::budget::Budget;
 use crate::maintain::lock::extend::{Trouble, trouble};
 use crate::maintain::lock::versions::is_ours;
-use crate::maintain::lock::{Around, LockError, Place, for_all};
+use crate::maintain::lock::{Context, LockError, Place, for_all};
 use crate::repo::config::CONFIG_KEY;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -212,7 +212,7 @@ pub fn execute(
     place: &Place,
     comparison: &Comparison,
     with_slots: bool,
-    around: &Around<'_>,
+    context: &Context<'_>,
 ) -> Result<Recovered, LockError> {
     let vault = place.vault()?;
     let removed = comparison.removed_slots().filter(|_| !with_slots);
@@ -221,12 +221,12 @@ pub fn execute(
     let is_snapshot = |one: &Changed| one.key.as_str().starts_with("snapshots/");
     let (last, first): (Vec<Changed>, Vec<Changed>) =
         comparison.changed.iter().filter(lost).cloned().partition(is_snapshot);
-    around.monitor.event(Event::Stage("bringing back"));
+    context.monitor.event(Event::Stage("bringing back"));
     let budget = Budget::new(BUDGET_BYTES);
     let mut done = Recovered { left_out, ..Recovered::default() };
     for group in [first, last] {
         let work = |one: &Changed| bring_back(place, vault, one, &budget);
-        for (one, result) in group.iter().zip(for_all(&group, around, work)?) {
+        for (one, result) in group.iter().zip(for_all(&group, context, work)?) {
             match result {
                 Ok(Way::Unhidden) => done.unhidden += 1,
                 Ok(Way::Rewritten(bytes)) => {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use crate::base::monitor::{Interrupt, Silent};
-use crate::maintain::lock::{Around, Place};
+use crate::maintain::lock::{Context, Place};
 use crate::maintain::recover::copy::copy;
 use crate::maintain::recover::{Change, Comparison, Recovered, compare, execute, read};
 use crate::store::Store;
@@ -50,7 +50,7 @@ fn bring_back(place: &Place, comparison: &Comparison) -> Recovered {
 
 fn bring_back_with(place: &Place, comparison: &Comparison, slots: bool) -> Recovered {
     let interrupt = Interrupt::default();
-    execute(place, comparison, slots, &Around { monitor: &Silent, interrupt: &interrupt }).unwrap()
+    execute(place, comparison, slots, &Context { monitor: &Silent, interrupt: &interrupt }).unwrap()
 }
 
 fn assert_is_whole(place: &Place) {
@@ -143,14 +143,14 @@ fn the_past_is_copied_to_another_place_and_a_copy_goes_on() {
     let memory: Arc<dyn Store> = Arc::new(MemoryStore::new());
     let target = Place { name: None, client: Client::new(memory).unwrap() };
     let interrupt = Interrupt::default();
-    let around = Around { monitor: &Silent, interrupt: &interrupt };
+    let context = Context { monitor: &Silent, interrupt: &interrupt };
     target.client.create(&key("index/1"), Bytes::from_static(b"a segment")).unwrap();
     target.client.create(&key("packs/00/a"), Bytes::from_static(b"a pacK")).unwrap();
-    let copied = copy(&past, &target.client, &around).unwrap();
+    let copied = copy(&past, &target.client, &context).unwrap();
     assert_eq!((copied.objects, copied.present, copied.troubles.len()), (4, 1, 1), "{copied:?}");
     assert!(copied.troubles[0].key == "packs/00/a" && copied.troubles[0].why.contains("already exists"));
     target.client.delete(&key("packs/00/a")).unwrap();
-    let copied = copy(&past, &target.client, &around).unwrap();
+    let copied = copy(&past, &target.client, &context).unwrap();
     assert_eq!((copied.objects, copied.present, copied.troubles.len()), (1, 5, 0), "{copied:?}");
     assert_is_whole(&target);
     assert!(owner.client.stat(&key("config")).is_err(), "the bucket stays as it is");
@@ -175,7 +175,7 @@ fn what_is_not_of_a_repository_is_neither_brought_back_nor_copied() {
     let memory: Arc<dyn Store> = Arc::new(MemoryStore::new());
     let target = Client::new(memory).unwrap();
     let interrupt = Interrupt::default();
-    let copied = copy(&past, &target, &Around { monitor: &Silent, interrupt: &interrupt }).unwrap();
+    let copied = copy(&past, &target, &Context { monitor: &Silent, interrupt: &interrupt }).unwrap();
     assert_eq!((copied.objects, copied.troubles.len()), (6, 0), "{copied:?}");
     assert!(target.stat(&key("photos/cat")).is_err() && target.stat(&key("notes")).is_err());
 }

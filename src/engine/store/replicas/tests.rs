@@ -143,6 +143,8 @@ fn drain(client: &Client) -> u64 {
     left
 }
 
+const NO_MORE: &std::collections::BTreeSet<String> = &std::collections::BTreeSet::new();
+
 #[test]
 fn one_two_and_three_replicas_keep_the_contract() {
     for count in 1..=3 {
@@ -253,7 +255,7 @@ fn an_empty_replica_is_filled_and_a_filling_goes_on_where_it_ended() {
     let interrupt = Interrupt::default();
     let fill = |until| {
         let filling = Filling { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until };
-        three.with_replicas(|set| set.sync(&[2], &[].into(), &filling)).unwrap().remove(0)
+        three.with_replicas(|set| set.sync(&[2], NO_MORE, &filling)).unwrap().remove(0)
     };
     assert_eq!(fill(Some(Instant::now())).copied_objects, 0);
     memories[2].create_now(&key("packs/00/7"), &body("0123456789")).unwrap();
@@ -286,7 +288,7 @@ fn a_sync_never_spreads_damage() {
         if name.starts_with("keys/") {
             set.missed(&set.members()[2], &key(name), Task::Put);
         }
-        let filled = client.with_replicas(|set| set.sync(&[2], &[].into(), &filling)).unwrap().remove(0);
+        let filled = client.with_replicas(|set| set.sync(&[2], NO_MORE, &filling)).unwrap().remove(0);
         let found = memories.iter().map(|one| one.get_now(&key(name), 99).unwrap_or_default());
         assert_eq!(found.collect::<Vec<_>>(), after.map(body), "{name} {before:?}");
         assert_eq!(filled.left_objects > 0 && !filled.failures.is_empty(), is_left, "{before:?}: {filled:?}");
@@ -443,7 +445,7 @@ fn nothing_acknowledged_is_lost_whatever_fails_and_any_one_replica_is_lost_after
             let filling =
                 Filling { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until: None };
             let which = [at];
-            later.with_replicas(|set| set.sync(&which, &[].into(), &filling)).unwrap();
+            later.with_replicas(|set| set.sync(&which, NO_MORE, &filling)).unwrap();
         }
         for memory in &memories {
             assert!(acknowledged.iter().all(|name| memory.get_now(name, 99).is_ok()));

@@ -43,7 +43,7 @@ pub async fn connect(
     location: &str,
     credentials: Option<Credentials>,
 ) -> Result<Client, StoreError> {
-    let shared = surroundings(options, location, credentials).await?;
+    let shared = environment(options, location, credentials).await?;
     let mut config = aws_sdk_s3::config::Builder::from(&shared)
         .force_path_style(options.path_style)
         // One call is one attempt; `watch` detects stalled transfers by this store's own limits.
@@ -62,7 +62,7 @@ pub async fn connect(
 
 /// The access key for the bucket and its region, as a credentials file; `None` if there is no lasting key.
 pub async fn lasting_key(options: &S3Options, location: &str) -> Result<Option<SecretText>, StoreError> {
-    let shared = surroundings(options, location, None).await?;
+    let shared = environment(options, location, None).await?;
     let Some(provider) = shared.credentials_provider() else { return Ok(None) };
     let found = provider.provide_credentials().await.ok();
     let lasting = found.filter(|found| found.session_token().is_none() && found.expiry().is_none());
@@ -74,7 +74,7 @@ pub async fn lasting_key(options: &S3Options, location: &str) -> Result<Option<S
 }
 
 /// HTTP, region and credentials, found as every AWS tool finds them.
-async fn surroundings(
+async fn environment(
     options: &S3Options,
     location: &str,
     credentials: Option<Credentials>,

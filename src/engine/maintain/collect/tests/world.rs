@@ -16,7 +16,7 @@ use crate::index::segment::SegmentRows;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::CollectReport;
-use crate::maintain::collect::{CollectOptions, Collecting, collect};
+use crate::maintain::collect::{CollectOptions, Context, collect};
 use crate::pack::reader::{chunk_id, pack_key, pack_name};
 use crate::pack::writer::PackWriter;
 use crate::repo::config::{ChunkerSpec, Config};
@@ -262,7 +262,7 @@ impl World {
         repository: &Repository,
         patience: Duration,
     ) -> Result<CollectReport, CollectError> {
-        let around = Collecting {
+        let context = Context {
             repository,
             monitor: &Silent,
             interrupt: &self.interrupt,
@@ -277,7 +277,7 @@ impl World {
             repack: self.repack,
             takes_over: false,
         };
-        collect(around, options)
+        collect(context, options)
     }
 
     pub fn forget(&self, repository: &Repository, id: SnapshotId) -> Result<(), forget::DecisionError> {
