@@ -393,3 +393,25 @@ fn a_new_machine_notices_that_all_snapshots_are_gone() {
     let run = world.run(&["check", "--accept", "snapshots/"]);
     assert!(run.status == Some(0) && run.stdout.contains("1 accepted finding remains"), "{run:?}");
 }
+
+#[test]
+fn a_snapshot_that_was_away_while_its_key_was_removed_waits_for_a_decision() {
+    let world = World::new();
+    back_up(&world, 1);
+    let identity = lifeboat::crypto::x25519::Identity::generate();
+    fs::write(world.path("web"), identity.to_secret_text().expose()).unwrap();
+    let recipient = identity.to_recipient().to_string();
+    world.json(&["key", "add", "--role", "writer", "--host", "web", "--recipient", &recipient, "--json"]);
+    let mut backup = world.command(&["backup", "source", "--host", "web"]);
+    backup.env("LIFEBOAT_IDENTITY_FILE", world.path("web")).env("LIFEBOAT_STATE_DIR", world.path("its"));
+    assert_eq!(crate::program::finish(backup).status, Some(0));
+    let all = ids(&world);
+    fs::rename(world.path("repo/snapshots/web"), world.path("away")).unwrap();
+    assert_eq!(world.run(&["key", "remove", "web"]).status, Some(0));
+    fs::rename(world.path("away"), world.path("repo/snapshots/web")).unwrap();
+    assert_eq!((world.run(&["prune"]).status, ids(&world).len()), (Some(13), 1));
+    for words in [&["undelete", &all[1]][..], &["forget", &all[0], "--prune"], &["check", "--read-data"]] {
+        assert_eq!(world.run(words).status, Some(0), "{words:?}");
+    }
+    assert_eq!(ids(&world), all[1..]);
+}

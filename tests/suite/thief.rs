@@ -238,7 +238,8 @@ fn a_thief_with_a_writers_key_harms_nobody_else_and_nothing_new_of_his_counts_on
     let read = world.run(&["check", "--read-data"]);
     let has_lost = |id: &String| read.stdout.contains(&format!("web1/{id}"));
     assert!(!has_lost(&before) && !has_lost(&after), "{read:?}");
-    let pruned = world.json(&["prune", "--json"]);
+    assert_eq!(world.run(&["prune"]).status, Some(13));
+    let pruned = world.json(&["prune", "--delete-revoked", "--json"]);
     assert_eq!(pruned["ending"], "done", "{pruned}");
     assert_unharmed("cleared");
 }

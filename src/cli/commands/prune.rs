@@ -14,6 +14,7 @@ use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::{CollectReport, Ending};
 use crate::maintain::collect::{self, CollectOptions, collect};
 use crate::repo::open::Repository;
+use crate::repo::snapshot;
 use crate::repo::visible::Visibility;
 use crate::sys::clock::SystemClock;
 use crate::sys::process;
@@ -71,6 +72,12 @@ pub struct Args {
     #[arg(long)]
     pub take_over: bool,
 
+    /// Also delete snapshots that appeared after their key was removed
+    ///
+    /// Without it, nothing is deleted while there are any: they may be genuine ones that were put back.
+    #[arg(long)]
+    pub delete_revoked: bool,
+
     /// Do not wait for backups that began longer ago than this
     ///
     /// Such a backup is not lost if it is still running: it notices and starts over.
@@ -117,7 +124,9 @@ fn collect_in(
     args: &Args,
     figures: &mut Figures,
 ) -> CommandResult {
-    refuse_without_snapshots(repository)?;
+    let revoked = || if args.delete_revoked { Ok(()) } else { refuse_revoked(repository) };
+    let (revoked, empty) = repository.client().beside(revoked, || refuse_without_snapshots(repository));
+    empty.and(revoked)?;
     let progress = context.output.progress();
     let interrupt = context.interrupt()?;
     let machine = process::host_name();
@@ -147,6 +156,26 @@ fn collect_in(
     let state = client.store().replicas().map(|replicas| replicas.set().state());
     figures.replicas = state.map(|state| state.replicas.iter().map(Replica::from).collect());
     Ok(if args.dry_run { Outcome::Done } else { replicas::ended(context, client) })
+}
+
+fn refuse_revoked(repository: &Repository) -> Result<(), Failure> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let visibility = Visibility::read_collected(client, keyring)?;
+    if visibility.epoch.revoked.is_empty() {
+        return Ok(());
+    }
+    let listed = snapshot::list_all(client, keyring)?;
+    let count =
+        listed.iter().flat_map(|entry| &entry.snapshot).filter(|one| visibility.can_admit(one)).count();
+    if count == 0 {
+        return Ok(());
+    }
+    let count = format::counted(count as u64, "snapshot", "snapshots");
+    Err(Failure::new(
+        ErrorKind::Waiting,
+        format!("nothing is deleted: {count} of a removed key appeared later"),
+    )
+    .hint("keep what you trust with `lifeboat undelete`, then run `lifeboat prune --delete-revoked`"))
 }
 
 /// Without any snapshot, everything would be deleted, although the records may only be lost.

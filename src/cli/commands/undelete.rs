@@ -10,6 +10,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::repo::forget::{Deed, decide};
+use crate::repo::revoke;
 use crate::repo::snapshot::{self, Snapshot};
 use crate::repo::visible::{Return, Visibility};
 use crate::sys::clock::SystemClock;
@@ -19,6 +20,9 @@ use crate::text::table::Table;
 /// Bring forgotten snapshots back
 ///
 /// Works until `lifeboat prune` has freed their space. Without arguments, lists such snapshots.
+///
+/// It also brings back snapshots of a removed key that were missing or unreadable when the key was removed.
+/// Name only those that you trust: a thief may have made others since.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat undelete": "List the snapshots that can be brought back.",
@@ -44,9 +48,13 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let is_forgotten = |snapshot: &&Snapshot| {
         visibility.decisions.is_forgotten(&snapshot.id)
             && visibility.judge_return(snapshot) != Return::TooLate
+            || visibility.can_admit(snapshot)
     };
     let forgotten: Vec<&Snapshot> = all.iter().filter(is_forgotten).collect();
     if args.snapshots.is_empty() {
+        for one in forgotten.iter().filter(|one| visibility.can_admit(one)) {
+            context.output.warning(&format!("{} is signed with a key that was removed", one.id.short()));
+        }
         return list(context, forgotten);
     }
     let mut chosen: Vec<&Snapshot> = Vec::new();
@@ -64,6 +72,9 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     }
     let ids: Vec<SnapshotId> = chosen.iter().map(|snapshot| snapshot.id).collect();
     decide(client, keyring, visibility.decisions.undo(Deed::Forget, &ids), SystemClock.now())?;
+    if chosen.iter().any(|one| visibility.can_admit(one)) {
+        revoke::admit(&repository, &chosen, SystemClock.now())?;
+    }
     // Checked after the decision was stored, because only then is it known whether it came in time.
     let now = Visibility::read(client, keyring)?;
     let of = |answer| {

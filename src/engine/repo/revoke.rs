@@ -14,7 +14,8 @@ use crate::repo::config::Config;
 use crate::repo::epoch::{Epoch, Step};
 use crate::repo::epoch_store::{self, EpochError};
 use crate::repo::keyring::Keyring;
-use crate::repo::snapshot::{self, SnapshotError};
+use crate::repo::open::Repository;
+use crate::repo::snapshot::{self, Snapshot, SnapshotError};
 use crate::store::client::Client;
 
 /// How often a record is written again because a collector was faster.
@@ -88,6 +89,26 @@ pub fn revoke(
         };
         // If somebody else was faster, the next round decides what remains to be done.
         epoch_store::write(client, keyring, &epoch)?;
+    }
+    Err(EpochError::Restless.into())
+}
+
+/// Makes snapshots valid that a removed key has signed, because a person vouches for them: they may have been
+/// unreadable or away when the key was removed. Those that a collection has passed by stay void.
+pub fn admit(repository: &Repository, snapshots: &[&Snapshot], now: Timestamp) -> Result<(), RevokeError> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    for _ in 0..ATTEMPTS_MAX {
+        let newest = epoch_store::newest(client, keyring)?;
+        if !repository.config().has_exclusive_create() && newest.epoch.next_step() != Step::Condemn {
+            return Err(RevokeError::Busy { machine: newest.epoch.host });
+        }
+        let in_time = snapshots.iter().filter(|one| one.epoch >= newest.epoch.settled).map(|one| one.id);
+        let all = epoch_store::read_ledger(client, &newest.epoch)?.into_iter().chain(in_time);
+        let ledger = Some(epoch_store::write_list(client, newest.next, all.map(|id| id.0).collect())?);
+        let epoch = Epoch { ledger, ..epoch_store::successor(&newest, &newest.epoch.host, now) };
+        if epoch_store::write(client, keyring, &epoch)? {
+            return Ok(());
+        }
     }
     Err(EpochError::Restless.into())
 }

@@ -2,7 +2,8 @@
 //!
 //! A snapshot is *void* if a garbage collection invalidated its backup, which was then never acknowledged and
 //! may lack chunks, or if its signing key had been removed. It is *forgotten* if a maintainer decided so. All
-//! others are visible. A void snapshot never becomes valid again, even if a copy of it appears.
+//! others are visible. A snapshot that a collection has passed by never becomes valid again, even if a copy
+//! of it appears.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -63,6 +64,11 @@ impl Visibility {
         is_theirs && !self.ledger.contains(&snapshot.id)
     }
 
+    /// Whether `snapshot` is void only for its key, so that a person can still vouch for it.
+    pub fn can_admit(&self, snapshot: &Snapshot) -> bool {
+        self.is_revoked(snapshot) && snapshot.epoch >= self.epoch.settled
+    }
+
     /// Whether a garbage collection has invalidated the backup `id`, which began at the epoch `number`.
     pub fn is_void(&self, id: &SnapshotId, number: u64) -> bool {
         number < self.epoch.settled && !self.ledger.contains(id)
@@ -74,7 +80,8 @@ pub fn tell_revoked(hosts: &[&str]) -> Option<String> {
     let names: BTreeSet<&str> = hosts.iter().copied().collect();
     let names = names.into_iter().collect::<Vec<_>>().join(", ");
     let count = format::counted(hosts.len() as u64, "snapshot", "snapshots");
-    let text = || format!("{count} of {names} not listed: signed with a key that had been removed");
+    let why = "signed with a key that had been removed; see `lifeboat undelete`";
+    let text = || format!("{count} of {names} not listed: {why}");
     (!hosts.is_empty()).then(text)
 }
 
