@@ -370,3 +370,52 @@ fn tags_change_and_protected_snapshots_are_refused() {
     let all = world.run(&["rewrite", "latest~1", "--exclude", "/"]);
     assert_ne!(all.status, Some(0), "{all:?}");
 }
+
+#[test]
+fn a_copy_keeps_protection_and_sends_again_what_was_lost_there() {
+    for like in [true, false] {
+        let world = World::new();
+        history(&world);
+        assert_eq!(world.run(&["protect", "latest~2"]).status, Some(0));
+        let other = Other::new(&world, "other", like);
+        other.copied(&[]);
+        fs::remove_dir_all(other.place.join("packs")).unwrap();
+        assert_eq!(other.copy(&["latest"]).status, Some(4), "the older ones are still damaged");
+        assert_eq!(results(&other.copied(&[])), ["present"; 3]);
+        other.assert_sound();
+        assert_eq!(other.json(&["forget", "--keep-last", "1", "--json"])["forgotten"], 1);
+    }
+}
+
+#[test]
+fn wrong_clocks_mislead_neither_copies_nor_rewritten_snapshots_nor_a_protection() {
+    if Command::new("faketime").arg("--version").output().is_err() {
+        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "faketime is missing");
+        return println!("skipped: faketime is missing");
+    }
+    let world = World::new();
+    let run_at = |offset: &str, words: &[&str]| {
+        let (plain, mut command) = (world.command(words), Command::new("faketime"));
+        command.args(["-f", offset]).arg(plain.get_program()).args(words).current_dir(world.path("."));
+        command.envs(plain.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        command.env("NO_FAKE_STAT", "1").env("DONT_FAKE_MONOTONIC", "1");
+        let run = finish(command);
+        assert_eq!(run.status, Some(0), "{run:?}");
+        run.stdout
+    };
+    fs::create_dir(world.path("source")).unwrap();
+    fs::write(world.path("source/secret"), "").unwrap();
+    for offset in ["+0d", "-400d"] {
+        fs::write(world.path("source/file"), offset).unwrap();
+        run_at(offset, &["backup", "source"]);
+    }
+    let cat = ["cat", &format!("latest:{}", world.path("source/file").display())];
+    assert_eq!(world.run(&cat).stdout, "-400d");
+    world.json(&["rewrite", "--all", "--exclude", "secret", "--json"]);
+    let other = Other::new(&world, "other", true);
+    other.copied(&[]);
+    assert_eq!(other.json(&["forget", "--keep-last", "1", "--json"])["forgotten"], 1);
+    assert_eq!([world.run(&cat).stdout, other.run(&cat).stdout], ["-400d"; 2]);
+    world.json(&["protect", "latest~1", "--until", "2100-01-01", "--json"]);
+    assert!(run_at("+30000d", &["forget", "--keep-last", "1"]).contains("nothing to forget"));
+}

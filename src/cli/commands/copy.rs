@@ -15,6 +15,7 @@ use crate::cli::notifying::{self, Activity};
 use crate::cli::secrets::OtherKeys;
 use crate::cli::values::parse_snapshot;
 use crate::cli::{opening, replicas};
+use crate::maintain::repair::lost_packs;
 use crate::remake;
 use crate::remake::copy::{Copier, Fate};
 use crate::remake::error::RemakeError;
@@ -33,8 +34,8 @@ const SHOWN: usize = 10;
 ///
 /// Copies all snapshots, or the given ones, from the repository of --repo to the one of --to. They keep host,
 /// job, tags, times and everything else; only their ids are new. Existing copies are not copied again, so the
-/// same command can run every night, and continues after an interruption. Tags that are changed later stay as
-/// they were in the copy.
+/// same command can run every night, and continues after an interruption. Tags and protection are copied
+/// once; later changes do not reach the copy. If the other repository has lost data, it is sent again.
 ///
 /// The other repository must exist. Make it with `lifeboat init --like`, and a copy transfers only data that
 /// it lacks; otherwise the contents of changed files are read, cut and encrypted again. It has its own keys:
@@ -118,16 +119,17 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     let indexed = source.load_index()?;
     let progress = context.output.progress();
     let reading = Reading { repository: &indexed, monitor: &progress, interrupt, threads: process::cpus() };
-    let around = remake::Context {
+    let remaking = remake::Context {
         monitor: &progress,
         clock: &SystemClock,
         threads: process::cpus(),
         tool: concat!("lifeboat ", env!("CARGO_PKG_VERSION")).into(),
     };
     let client = target.client().clone();
-    let mut copier = Copier::new(&reading, &all, target, &around)?;
+    let mut copier = Copier::new(&reading, &all, target.clone(), &remaking)?;
+    let heals = !args.dry_run && !lost_packs(&target)?.is_empty();
     let mut rows = Vec::new();
-    let result = copy_each(args, &mut copier, &chosen, &mut rows);
+    let result = copy_each(args, &mut copier, &chosen, heals, &mut rows);
     let result = if args.dry_run { result } else { result.and(copier.finish()) };
     progress.finish();
     remember_met(context, &indexed);
@@ -147,6 +149,17 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         context.output.document(&document)?;
     }
     result?;
+    if heals {
+        let to = escape::shell(&document.to);
+        if !lost_packs(&target)?.is_empty() {
+            return Err(Failure::new(
+                ErrorKind::Damage,
+                format!("{to} has lost data that these snapshots lack"),
+            )
+            .hint(format!("`lifeboat check --repo {to}` names it; `prune` there drops what is not needed")));
+        }
+        context.output.warning(&format!("{to} had lost data, which was sent again"));
+    }
     let is_damaged = |row: &Row| match &row.fate {
         Fate::Copied { lost, .. } | Fate::Incomplete { lost, .. } => lost.count > 0,
         fate => matches!(fate, Fate::Unreadable { .. }),
@@ -184,10 +197,14 @@ fn copy_each(
     args: &Args,
     copier: &mut Copier<'_>,
     chosen: &[Snapshot],
+    heals: bool,
     rows: &mut Vec<Row>,
 ) -> Result<(), RemakeError> {
     for snapshot in chosen {
         let mut fate = copier.plan(snapshot);
+        if heals && matches!(fate, Fate::Present { .. }) {
+            copier.heal(snapshot)?;
+        }
         if matches!(fate, Fate::Planned) {
             if args.only_newer && copier.has_later(snapshot) {
                 continue;

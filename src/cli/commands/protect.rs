@@ -49,6 +49,14 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         New { deed: Deed::Protect, snapshots: snapshots.clone(), until: args.until, undoes: Vec::new() }
     };
     decide(client, keyring, new, SystemClock.now())?;
+    if let Some(until) = args.until {
+        let ends = Decisions::read(client, keyring)?.protected(until);
+        for id in snapshots.iter().filter(|id| ends.contains_key(id)) {
+            context
+                .output
+                .warning(&format!("{} is already protected for longer; --release ends that", id.short()));
+        }
+    }
     let count = format::counted(snapshots.len() as u64, "snapshot is", "snapshots are");
     let (schema, protected, until) = ("lifeboat.protect/1", !args.release, args.until);
     context.output.report(&object! { schema, snapshots, protected, until }, || match until {

@@ -109,6 +109,7 @@ fn finish(
         }
     };
     (snapshot.sequence, snapshot.previous) = (chain.sequence, chain.previous);
+    snapshot.machine.iter_mut().for_each(|machine| machine.sequence = Some(chain.sequence));
     snapshot.finished = context.clock.now();
     if let Some(text) = clock::doubt(snapshot.finished, &chain.stored) {
         repository.listener().warn(&text);

@@ -4,7 +4,7 @@
 //! The writer of a segment vouches for its contents, so each pack is read completely and every chunk
 //! compared with its id before the pack is added. That needs a restorer's key.
 
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeSet, HashSet};
 
 use crate::base::error_kind::chain;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
@@ -160,7 +160,7 @@ pub fn repair_index(
         }
         monitor.event(Event::Advance { files: 1, bytes: len });
     }
-    report.packs_lost = lost_packs(&indexed, &stored, &standing.excluded);
+    report.packs_lost = lost_packs(repository)?;
     if is_dry_run {
         return Ok(report);
     }
@@ -175,15 +175,13 @@ pub fn repair_index(
 }
 
 /// Packs that are missing or damaged, and have contents that no other pack has, unless somebody has accepted
-/// that. Those of `deleted` are missing on purpose.
-fn lost_packs(
-    indexed: &IndexedRepository,
-    stored: &HashMap<PackName, u64>,
-    deleted: &HashSet<PackName>,
-) -> Vec<PackName> {
+/// that. One replica is enough to have a pack.
+pub fn lost_packs(repository: &Repository) -> Result<Vec<PackName>, CollectError> {
+    let deleted = epoch_store::standing(repository.client(), repository.keyring())?.excluded;
+    let Survey { indexed, stored } = repository.clone().survey_all()?;
     let (index, damage) = (indexed.index(), indexed.damage());
     let relied_on = index.relied_on();
-    let mut gone: HashSet<PackName> = gone_packs(&index.packs(), stored).into_iter().collect();
+    let mut gone: HashSet<PackName> = gone_packs(&index.packs(), &stored).into_iter().collect();
     gone.retain(|name| relied_on.contains(name));
     let is_accepted = |name: &PackName| damage.accepted.keys().any(|known| known.ends_with(&pack_key(name)));
     let is_bad = |id: &ChunkId, place: &Location| {
@@ -194,7 +192,7 @@ fn lost_packs(
     };
     let mut lost = BTreeSet::new();
     if gone.is_empty() && damage.packs.is_empty() {
-        return Vec::new();
+        return Ok(Vec::new());
     }
     index.for_each(|id, place| {
         if is_bad(id, place) && !lost.contains(&place.pack) && !deleted.contains(&place.pack) {
@@ -205,7 +203,7 @@ fn lost_packs(
             }
         }
     });
-    lost.into_iter().collect()
+    Ok(lost.into_iter().collect())
 }
 
 /// Reads a pack of unknown kind and compares every chunk with its id.

@@ -30,6 +30,7 @@ use crate::remake::target::Target;
 use crate::repo::attachment::Attachment;
 use crate::repo::author::is_known;
 use crate::repo::choose::series;
+use crate::repo::forget::Decisions;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{self, Origin, RootChunks, Snapshot};
 use crate::repo::tree::ChunkList;
@@ -92,7 +93,7 @@ pub struct Copier<'a> {
     copies: HashMap<Origin, Copy>,
     /// Incomplete copies for which the other repository has a better one.
     outdone: Vec<SnapshotId>,
-    /// Protected snapshots of the other repository.
+    /// Protected snapshots of both repositories.
     protected: HashMap<SnapshotId, Option<Timestamp>>,
     shares_ids: bool,
 }
@@ -133,7 +134,8 @@ impl<'a> Copier<'a> {
             }
         }
         let shares_ids = source.config().public.commitment == target.config().public.commitment;
-        let protected = visibility.decisions.protected(context.clock.now());
+        let mut protected = visibility.decisions.protected(context.clock.now());
+        protected.extend(Decisions::read(source.client(), source.keyring())?.protected(context.clock.now()));
         let target = Target::new(target, context);
         Ok(Self { reading, context, snapshots, target, copies, outdone, protected, shares_ids })
     }
@@ -226,10 +228,25 @@ impl<'a> Copier<'a> {
             // Without an earlier copy, there is always a new one to commit.
             (made, _) => made?.ok_or(RemakeError::Interrupted)?,
         };
+        if let Some(until) = self.protected.get(&snapshot.id) {
+            self.target.protect(copy.id, *until)?;
+        }
         self.outdone.extend(before.map(|(copy, _)| copy));
         let fate = Fate::Copied { copy: copy.id, stored_bytes: copy.statistics.stored_bytes, lost };
         self.copies.insert(origin, Copy { snapshot: copy, is_forgotten: false });
         Ok(fate)
+    }
+
+    /// Stores again what the other repository has lost of its copy of `snapshot`, unless that was rewritten.
+    pub fn heal(&mut self, snapshot: &Snapshot) -> Result<(), RemakeError> {
+        if self.copy_of(snapshot).is_none_or(|copy| copy.snapshot.replaces.is_some()) {
+            return Ok(());
+        }
+        let (reading, context, shares_ids) = (self.reading, self.context, self.shares_ids);
+        let stored = self.target.commit(&snapshot.host, |place| {
+            transfer(&Walk { reading, place, shares_ids }, context, snapshot, None).map(|_| None)
+        });
+        stored.map(drop).or_else(|error| if error.is_of_one_snapshot() { Ok(()) } else { Err(error) })
     }
 
     /// Forgets incomplete copies that better ones have replaced. Call it even if the run has failed.

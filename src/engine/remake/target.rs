@@ -6,6 +6,7 @@ use crate::backup::error::BackupError;
 use crate::backup::storer::Storer;
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::monitor::Event;
+use crate::base::time::Timestamp;
 use crate::remake::Context;
 use crate::remake::error::RemakeError;
 use crate::repo::chain::Chain;
@@ -103,6 +104,13 @@ impl<'a> Target<'a> {
             return Ok(());
         }
         let new = New { deed: Deed::Forget, snapshots, until: None, undoes: Vec::new() };
+        decide(self.repository.client(), self.repository.keyring(), new, self.context.clock.now())?;
+        Ok(())
+    }
+
+    /// Protects a new snapshot, as its original is.
+    pub fn protect(&self, snapshot: SnapshotId, until: Option<Timestamp>) -> Result<(), RemakeError> {
+        let new = New { deed: Deed::Protect, snapshots: vec![snapshot], until, undoes: Vec::new() };
         decide(self.repository.client(), self.repository.keyring(), new, self.context.clock.now())?;
         Ok(())
     }

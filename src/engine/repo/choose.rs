@@ -203,7 +203,7 @@ impl Shelf {
     /// The last snapshot that a slow clock has dated before `newest`; otherwise `newest` itself.
     fn made_last<'a>(&'a self, newest: &'a Snapshot) -> &'a Snapshot {
         let later = self.snapshots.iter().filter(|one| is_slow(one, newest));
-        later.max_by_key(|one| one.sequence).unwrap_or(newest)
+        later.max_by_key(|one| one.number()).unwrap_or(newest)
     }
 
     /// Warnings about the dates of snapshots that `newest_of_each` skips, or has to take.
@@ -348,20 +348,15 @@ fn misdated(candidates: &[&Snapshot], now: Timestamp) -> HashSet<SnapshotId> {
 
 /// Whether `one` was made after `other`, by the same machine and job, when its clock showed an earlier time.
 fn is_slow(one: &Snapshot, other: &Snapshot) -> bool {
-    let is_original = |one: &Snapshot| one.origin.is_none() && one.replaces.is_none();
     one.finished < other.time.min(other.finished)
-        && one.sequence > other.sequence
-        && is_original(one)
-        && is_original(other)
-        && one.machine.is_some()
-        && one.machine == other.machine
+        && one.number().zip(other.number()).is_some_and(|(one, other)| one.0 == other.0 && one.1 > other.1)
         && series(one) == series(other)
 }
 
 /// Moves snapshots that a slow clock has dated before the one at `newest` behind it, up to that index.
 fn bring_slow_ones_forward(candidates: &mut [&Snapshot], newest: usize) {
     let by_date = candidates[newest];
-    candidates[..=newest].sort_by_key(|one| is_slow(one, by_date).then_some(one.sequence));
+    candidates[..=newest].sort_by_key(|one| one.number().filter(|_| is_slow(one, by_date)));
 }
 
 fn is_far_ahead(snapshot: &Snapshot, now: Timestamp) -> bool {

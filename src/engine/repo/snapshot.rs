@@ -97,6 +97,14 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    /// When its machine began to count, in Unix seconds, and the number under which it made the snapshot.
+    /// Numbers with the same beginning give the order, whatever the clock said.
+    pub fn number(&self) -> Option<(i64, u64)> {
+        let (machine, is_original) =
+            (self.machine.as_ref()?, self.origin.is_none() && self.replaces.is_none());
+        Some((machine.since.seconds, machine.sequence.or(is_original.then_some(self.sequence))?))
+    }
+
     /// The snapshot of which this one in `repository` is a copy; itself if it is none. One whose contents
     /// were rewritten counts as a new original.
     pub fn original(&self, repository: RepositoryId) -> Origin {

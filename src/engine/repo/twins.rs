@@ -40,6 +40,9 @@ pub struct Machine {
     pub id: String,
     /// When it began to make snapshots.
     pub since: Timestamp,
+    /// The number under which it made the snapshot. Unlike the snapshot's own, copies keep it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sequence: Option<u64>,
 }
 
 /// The id of this machine; `None` where nothing is known.
@@ -78,7 +81,7 @@ pub fn own(state_dir: &Path, repository_dir: &Path, now: Timestamp) -> Option<Ma
         // If it cannot be remembered, the next snapshot tries again.
         let _ = write(repository_dir, SINCE_FILE, &since.seconds.to_string());
     }
-    Some(Machine { id, since })
+    Some(Machine { id, since, sequence: None })
 }
 
 /// An id that does not reveal the text from which it was made.

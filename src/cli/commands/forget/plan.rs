@@ -122,7 +122,9 @@ pub fn plan(
     let tags: BTreeSet<String> = readable.iter().flat_map(|snapshot| snapshot.tags.clone()).collect();
     let clock = clock::ahead(now, readable.iter().map(|snapshot| snapshot.time));
     let mut plans = Vec::new();
-    let collected = Visibility::read_collected(repository.client(), repository.keyring())?;
+    let collected = Visibility::read(repository.client(), repository.keyring())?;
+    let ever_protected = collected.decisions.protected(Timestamp::default());
+    let has_expired = |id| ever_protected.contains_key(&id) && !protected.contains(&id);
     for group in group(readable, &collected, repository.id()) {
         let job = match wanted {
             Wanted::Jobs(jobs) => match jobs.iter().find(|(name, _)| group.job.as_deref() == Some(*name)) {
@@ -143,8 +145,10 @@ pub fn plan(
                 .hint(format!("did you mean {near}?")));
         }
         let expected = job.and_then(|job| job.objectives.rpo);
-        // Counts do not depend on the clock.
-        let clock = clock.clone().filter(|_| policy.has_intervals());
+        // Counts do not depend on the clock; intervals and the end of a protection do.
+        let clock = clock
+            .clone()
+            .filter(|_| policy.has_intervals() || group.snapshots.iter().any(|one| has_expired(one.id)));
         let objection = group.objection(expected, now).or(clock).filter(|_| !args.force);
         let verdicts = group.judge(&policy, protected, objection.as_deref(), now);
         let simulated = args.simulate.map(|time| {

@@ -72,13 +72,6 @@ fn outdated(snapshots: &[Snapshot], repository: RepositoryId) -> HashMap<Snapsho
     copies.chain(snapshots.iter().filter_map(|new| Some((new.replaces?, new.id)))).collect()
 }
 
-/// The number of a snapshot, unless `copy` or `rewrite` gave it one long after it was made.
-fn numbered(snapshot: &Snapshot) -> Option<Numbered> {
-    let is_original = snapshot.origin.is_none() && snapshot.replaces.is_none();
-    let since = snapshot.machine.as_ref().filter(|_| is_original)?.since.seconds;
-    Some(Numbered { since, number: snapshot.sequence, finished: snapshot.finished })
-}
-
 impl Group {
     /// Why no policy should forget anything here now, if so; `expected` is the usual time between runs.
     pub fn objection(&self, expected: Option<Duration>, now: Timestamp) -> Option<String> {
@@ -97,7 +90,11 @@ impl Group {
             bytes: snapshot.statistics.total_bytes,
             is_undecided: self.undecided.contains(&snapshot.id),
             is_whole: snapshot.faults == 0 && snapshot.missing.is_empty(),
-            numbered: numbered(snapshot),
+            numbered: snapshot.number().map(|(since, number)| Numbered {
+                since,
+                number,
+                finished: snapshot.finished,
+            }),
         };
         let is_current = |one: &&Snapshot| !self.outdated.contains_key(&one.id);
         self.snapshots.iter().filter(is_current).map(of).collect()
