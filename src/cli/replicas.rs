@@ -227,7 +227,8 @@ pub fn ended(context: &Context, client: &Client) -> Outcome {
     let state = client.store().replicas().map(|replicas| replicas.set().state());
     warn(context, client, state.as_ref());
     // Unlike a backup, it does not bring replicas up to date that were behind before.
-    let has_missed = |replica: &ReplicaState| !replica.is_reachable || replica.missed_objects > 0;
+    let has_missed =
+        |replica: &ReplicaState| !replica.is_reachable || replica.missed_objects > 0 && replica.state != "ok";
     match state {
         Some(state) if state.replicas.iter().any(has_missed) => Outcome::Told(ErrorKind::Degraded),
         _ => Outcome::Done,

@@ -118,7 +118,7 @@ mod tests {
     /// A backup of the job `home` on `web`, by the machine `id` that made its first one on day `since`.
     fn made(day: i64, id: &str, since: i64) -> Snapshot {
         let at = |day| Timestamp { seconds: day * 86_400, nanos: 0 };
-        let machine = Some(Machine { id: id.into(), since: at(since) });
+        let machine = Some(Machine { id: id.into(), since: at(since), sequence: None });
         Snapshot { time: at(day), machine, ..snapshot(day as u8, "web", Some("home"), 0) }
     }
 

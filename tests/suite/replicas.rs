@@ -470,8 +470,8 @@ fn a_replica_is_added_and_removed_without_losing_anything() {
     let before = world.objects("a");
     world.expect(0, &["replica", "remove", "b"]);
     assert_eq!(world.objects("b"), before);
-    let stray = "packs/00/00000000000000000000000000000000";
-    fs::create_dir_all(world.path("b/packs/00")).unwrap();
+    let stray = "runbooks/only-here";
+    fs::create_dir_all(world.path("b/runbooks")).unwrap();
     fs::write(world.path("b").join(stray), "only here").unwrap();
     world.expect(4, &["replica", "remove", "b", "--delete-objects"]);
     fs::remove_file(world.path("b").join(stray)).unwrap();
@@ -747,6 +747,10 @@ fn a_sync_brings_back_what_most_replicas_have_lost() {
             fs::remove_dir_all(world.path(name).join(folder)).unwrap();
         }
         world.expect(6, &["replica", "status"]);
+        if folders.contains(&"packs") {
+            assert!(world.expect(4, &["prune"]).stderr.contains("`lifeboat replica sync`"));
+            world.expect(0, &["repair", "--dry-run"]);
+        }
         if folders != ["index"] {
             assert!(world.expect(4, &["check"]).stdout.contains("`lifeboat replica sync`"));
             world.lose("identity");
@@ -952,4 +956,18 @@ fn a_check_that_could_look_into_no_snapshot_does_not_end_well() {
     let words = ["check", "--repo", single.to_str().unwrap(), "--identity", identity.to_str().unwrap()];
     let run = world.expect(12, &words);
     assert!(run.stdout.lines().last().unwrap().starts_with("no snapshot was checked"), "{run:?}");
+}
+
+#[test]
+fn the_only_good_copy_is_not_deleted_with_its_replica() {
+    let world = Replicated::new();
+    world.expect(0, &["backup", "sample"]);
+    let pack = world.objects("c").into_iter().find(|object| object.starts_with("packs")).unwrap();
+    let rotten = vec![0; fs::read(world.path("c").join(&pack)).unwrap().len()];
+    ["a", "b"].iter().for_each(|name| fs::write(world.path(name).join(&pack), &rotten).unwrap());
+    let remove = ["replica", "remove", "c", "--delete-objects"];
+    assert!(world.expect(4, &remove).stderr.contains("lifeboat replica sync --deep"));
+    world.expect(0, &["replica", "sync", "--deep"]);
+    world.expect(0, &remove);
+    world.assert_restores("restored");
 }

@@ -83,7 +83,7 @@ pub struct RemoveArgs {
     #[arg(value_name = "NAME")]
     pub name: String,
 
-    /// Delete its contents, if the others have all of it
+    /// Delete its contents, if the others have all of it; all copies are read and compared first
     #[arg(long)]
     pub delete_objects: bool,
 }

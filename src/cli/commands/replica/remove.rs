@@ -9,7 +9,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::store::client::Client;
 use crate::store::key::Key;
-use crate::store::replicas::compare::Comparison;
+use crate::store::replicas::compare::{Compared, Comparison};
 use crate::store::replicas::spec;
 use crate::text::{escape, format};
 
@@ -26,7 +26,7 @@ pub fn run(args: &RemoveArgs, context: &Context) -> CommandResult {
     if let Some(why) = spec::fault(&left, None) {
         return Err(Failure::usage(format!("without `{}`, {why}", args.name)));
     }
-    let comparison = status::compare(context, &client, false)?;
+    let comparison = status::compare(context, &client, args.delete_objects)?;
     if !comparison.replicas[at].is_reachable {
         return Err(unreadable(&args.name));
     }
@@ -39,6 +39,10 @@ pub fn run(args: &RemoveArgs, context: &Context) -> CommandResult {
                 format!("{} only in `{}`: nothing was deleted", counted(&only_here), args.name),
             )
             .hint(format!("`lifeboat replica sync --from {}` copies them", args.name)));
+        }
+        if comparison.replicas.iter().any(Compared::is_damaged) {
+            return Err(Failure::new(ErrorKind::Damage, "the replicas' copies differ: nothing was deleted")
+                .hint("`lifeboat replica sync --deep` replaces bad copies with good ones"));
         }
         deleted = delete_all(&client, at)?;
     }
@@ -61,6 +65,8 @@ pub fn run(args: &RemoveArgs, context: &Context) -> CommandResult {
         };
         if args.delete_objects {
             text.push_str(&format!("{} deleted\n", format::counted(deleted, "object", "objects")));
+        } else {
+            text.push_str("Contents were not compared; `lifeboat replica sync --deep` does that.\n");
         }
         if only_here.is_empty() {
             text.push_str(&format!("Next: take {name} out of the configuration of every host.\n"));

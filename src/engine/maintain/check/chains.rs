@@ -95,6 +95,11 @@ pub fn check_snapshots(
     check_lone_sessions(&published.sessions, &hosts, findings);
     let mut snapshots: Vec<Snapshot> = hosts.into_values().flatten().map(|link| link.snapshot).collect();
     snapshots.retain(|snapshot| visibility.shows(snapshot));
+    let partial = snapshots.iter().filter(|snapshot| snapshot.faults > 0).count() as u64;
+    if partial > 0 {
+        let count = format::counted(partial, "snapshot was", "snapshots were");
+        findings.remark(format!("{count} already incomplete when made or copied; see `lifeboat snapshots`"));
+    }
     snapshots.sort_by_key(|snapshot| (snapshot.time, snapshot.sequence, snapshot.id));
     Ok(snapshots)
 }

@@ -349,6 +349,8 @@ impl Findings {
     /// unless the index still `lacks_index` entries that snapshots need.
     pub fn settle(&mut self, known: &KnownDamage, lacks_index: bool) {
         let lacks_index = lacks_index || self.list.iter().any(|finding| finding.code == "chunk-missing");
+        let costly = self.list.iter().filter(|finding| finding.consequence.snapshot_count > 0);
+        let costly: HashSet<String> = costly.map(|finding| finding.object.clone()).collect();
         for finding in &mut self.list {
             let is_known = || pack_name(&finding.object).is_some_and(|name| known.packs.contains_key(&name));
             let is_over = match finding.code {
@@ -361,7 +363,7 @@ impl Findings {
             let costs = consequence.snapshot_count + consequence.path_count;
             if finding.severity == Severity::Damage && is_over && costs == 0 {
                 finding.severity = Severity::Warning;
-                consequence.text = NO_LOSS.into();
+                consequence.text = if costly.contains(&finding.object) { "" } else { NO_LOSS }.into();
                 finding.advice.clear();
                 self.damage_count -= 1;
                 self.warning_count += 1;

@@ -63,6 +63,8 @@ pub enum CollectError {
          it again when the replica is back"
     )]
     Away { away: String },
+    #[error("nothing is collected while too few replicas have {key}; run `lifeboat replica sync`")]
+    Thin { key: String },
     #[error("a segment of the index cannot be written")]
     Merge(#[source] SegmentError),
     /// Contents to be repacked cannot be read.
@@ -110,9 +112,10 @@ impl CollectError {
             CollectError::Snapshots(error) | CollectError::Snapshot { source: error, .. } => error.kind(),
             CollectError::Damaged { source, .. } => source.kind(),
             CollectError::Repack(source) => source.kind(),
-            CollectError::Decision { .. } | CollectError::Lost { .. } | CollectError::Segment { .. } => {
-                ErrorKind::Damage
-            }
+            CollectError::Thin { .. }
+            | CollectError::Decision { .. }
+            | CollectError::Lost { .. }
+            | CollectError::Segment { .. } => ErrorKind::Damage,
             CollectError::Cache
             | CollectError::Merge(_)
             | CollectError::Compress(_)

@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::base::ids::ObjectHash;
 use crate::maintain::check::chains::gaps;
 use crate::maintain::collect::error::CollectError;
-use crate::repo::open::Repository;
+use crate::pack::reader::pack_key;
+use crate::repo::open::{Repository, Survey};
+use crate::repo::read::ReadError;
 use crate::repo::snapshot::{Listed, Snapshot, host_for_key, snapshot_key};
 use crate::repo::visible::Visibility;
 use crate::repo::{chain, damage};
@@ -39,4 +41,15 @@ pub fn refuse(
     }
     lost.extend(chain::lost(repository.client(), repository.keyring(), &repository.history_dir()));
     if lost.is_empty() { Ok(()) } else { Err(CollectError::Lost { count: lost.len() }) }
+}
+
+/// A better error if the chunk that `error` calls lost is only on too few replicas.
+pub fn thin(repository: &Repository, error: &CollectError) -> Option<CollectError> {
+    repository.client().store().replicas()?;
+    let CollectError::Damaged { source, .. } = error else { return None };
+    let ReadError::Missing { id } = &**source else { return None };
+    let Survey { indexed, stored } = repository.clone().survey_all().ok()?;
+    let places = indexed.index().places(id).ok()?;
+    let place = places.iter().find(|place| stored.get(&place.pack) == Some(&place.pack_len))?;
+    Some(CollectError::Thin { key: pack_key(&place.pack) })
 }
