@@ -13,9 +13,12 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::published::SiteFiles;
 use crate::cli::settings;
+use crate::cli::settings::model::Settings;
+use crate::cli::settings::repository::RepositorySettings;
 use crate::health::problems::Problem;
 use crate::repo::slots::list_slots;
 use crate::store::client::Client;
+use crate::store::directory_of;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, read_bounded};
 use crate::text::escape;
@@ -52,6 +55,42 @@ pub struct Manifest {
     pub slot: String,
     /// Set if the passphrase is divided into shares.
     pub sharing: Option<Sharing>,
+}
+
+impl Manifest {
+    /// The jobs that are backed up to other repositories than the kit's, each with the name of its own.
+    /// Empty if the configuration does not have the kit's repository: then it is another site's.
+    pub fn jobs_elsewhere<'a>(&self, settings: &'a Settings) -> Vec<(&'a str, &'a str)> {
+        let place =
+            |url: &str| directory_of(url).unwrap_or_else(|| url.split('?').next().unwrap_or(url).into());
+        let is_its = |one: &RepositorySettings| self.urls.iter().any(|url| place(url) == place(&one.url));
+        if !settings.repository.values().any(is_its) {
+            return Vec::new();
+        }
+        let jobs =
+            settings.job.iter().filter_map(|(name, job)| Some((name.as_str(), settings.repository_of(job)?)));
+        jobs.filter(|(_, repository)| !settings.repository.get(*repository).is_some_and(is_its)).collect()
+    }
+}
+
+/// Says that a kit does not bring back `job`, and which kit would.
+pub fn not_covered(job: &str, repository: &str) -> String {
+    let (name, file) = (escape::shell(repository), escape::shell(&format!("{FOLDER}-{repository}.tar")));
+    format!(
+        "job {job} is in the repository {name}, which needs its own kit: `lifeboat kit create --repo {name} \
+         --output {file}`; test each with `lifeboat kit test FILE --repo NAME`"
+    )
+}
+
+/// Whether `file` is, or was, a part of an unpacked kit.
+pub fn is_unpacked(file: &Path) -> bool {
+    file.parent().is_some_and(|dir| dir.ends_with(FOLDER) || dir.join(MANIFEST).exists())
+}
+
+/// Whether nothing opens the repository but the passphrase that `kit open` has left.
+pub fn is_only_key(repository: &RepositorySettings) -> bool {
+    repository.passphrase_file.as_deref().is_some_and(is_unpacked)
+        && !repository.identity_file.iter().any(|file| file.exists())
 }
 
 /// A kit's archive, without the program and the configuration.
@@ -115,7 +154,7 @@ impl Note {
     }
 
     /// Why the kit is out of date, if it is.
-    fn complaint(&self, context: &Context) -> Option<&'static str> {
+    pub fn complaint(&self, context: &Context) -> Option<&'static str> {
         if self.has_lost_key {
             return Some("the kit's key no longer opens the repository");
         }
@@ -134,7 +173,11 @@ fn place(context: &Context) -> Result<PathBuf, Failure> {
 pub fn problem(context: &Context) -> Option<Problem> {
     let note = Note::read(context)?;
     let text = note.complaint(context)?.to_owned();
-    let command = format!("lifeboat kit create --output {}", escape::shell(&note.archive.to_string_lossy()));
+    let mut command =
+        format!("lifeboat kit create --output {}", escape::shell(&note.archive.to_string_lossy()));
+    if context.settings().ok()?.repository.len() > 1 {
+        command.push_str(&format!(" --repo {}", escape::shell(&note.repository)));
+    }
     Some(Problem::new("kit", text, command))
 }
 

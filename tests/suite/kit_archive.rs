@@ -94,6 +94,11 @@ fn any_two_of_three_shares_open_a_kit_and_one_does_not() {
     let run = site.run(&["kit", "test", "--shares-file", "shares"]);
     assert_eq!(run.status, Some(12), "{run:?}");
     assert!(run.stderr.contains("2 different shares are needed, and there are 1"), "{run:?}");
+    fs::write(site.world.path("shares"), shares.join("\n")).unwrap();
+    site.ok(&["kit", "test", "--shares-file", "shares"]);
+    fs::write(site.world.path("shares"), format!("{}\n{mistyped}", shares[1])).unwrap();
+    let run = site.run(&["kit", "test", "--shares-file", "shares"]);
+    assert!(run.stderr.contains("the share from line 3"), "{run:?}");
 }
 
 #[test]
@@ -101,6 +106,8 @@ fn a_kit_is_tested_with_nothing_else_and_fails_where_it_is_not_enough() {
     let site = site();
     let run = site.ok(&["kit", "create", "--key-inside", "--json"]);
     assert!(document(&run)["risk"].as_str().unwrap().contains("can read every backup"), "{run:?}");
+    // A kit that is renewed still has its key inside.
+    site.ok(&["kit", "create"]);
     let tested = document(&site.ok(&["kit", "test", "--json"]));
     let mut jobs: Vec<&str> =
         tested["read"].as_array().unwrap().iter().map(|read| read["job"].as_str().unwrap()).collect();
@@ -116,6 +123,30 @@ fn a_kit_is_tested_with_nothing_else_and_fails_where_it_is_not_enough() {
     let run = site.run(&["kit", "test"]);
     assert_eq!(run.status, Some(1), "{run:?}");
     assert!(run.stderr.contains("the kit is not enough"), "{run:?}");
+    assert!(run.stderr.contains("--repo") && !run.stderr.contains("lifeboat init"), "{run:?}");
+}
+
+#[test]
+fn a_kit_is_not_enough_for_a_job_in_another_repository() {
+    let site = site();
+    site.ok(&["kit", "create", "--key-inside"]);
+    let file = site.world.path(".config/lifeboat/lifeboat.toml");
+    let text = fs::read_to_string(&file).unwrap().replace("[defaults]", "[defaults]\nrepository = 'main'");
+    fs::write(&file, text + "[repository.far]\nurl = '/far'\n[job.x]\nsources = '/x'\nrepository = 'far'\n")
+        .unwrap();
+    for (verb, status) in [("test", 3), ("create", 0)] {
+        let run = site.run(&["kit", verb]);
+        assert!(run.status == Some(status) && run.stderr.contains("kit create --repo far"), "{run:?}");
+    }
+    site.ok(&["kit", "test", "--repo", "main"]);
+}
+
+#[test]
+fn the_page_of_a_kit_replaces_no_other_file() {
+    let site = Site::new();
+    fs::write(site.world.path("y.html"), "mine").unwrap();
+    assert_eq!(site.run(&["kit", "create", "--key-inside", "-o", "y.tar", "--print"]).status, Some(2));
+    assert_eq!(fs::read_to_string(site.world.path("y.html")).unwrap(), "mine");
 }
 
 #[test]

@@ -53,6 +53,7 @@ pub enum Command {
     ///
     /// Unpacks the archive into a temporary directory, and lets the program in it open the repository, with
     /// an empty home directory and no variables. Exit status 0 only if a file of every job could be read.
+    /// A kit opens one repository: if there are several, `--repo NAME` asks only for the jobs in that one.
     #[command(after_help = examples! {
         "lifeboat kit test":
             "Ask for the passphrase or the shares, and try the last kit of this machine.",
@@ -122,7 +123,7 @@ pub struct TestArgs {
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct SharesArgs {
-    /// Read the shares from a file with one per line, instead of asking
+    /// Read the shares from a file, instead of asking
     #[arg(long = "shares-file", value_name = "FILE")]
     pub file: Option<PathBuf>,
 }

@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::cli::environment::{Base, Environment};
-use crate::cli::settings::model::Settings;
+use crate::cli::settings::model::{JobSettings, Settings};
 use crate::schema::mistake::Mistake;
 use crate::text::{escape, format};
 
@@ -90,6 +90,12 @@ pub fn parse(source: &str, path: &Path, environment: &Environment) -> Result<Set
 }
 
 impl Settings {
+    /// The name of the repository that `job` is backed up to if no option names another.
+    pub fn repository_of<'a>(&'a self, job: &'a JobSettings) -> Option<&'a str> {
+        let only = || self.repository.keys().next().filter(|_| self.repository.len() == 1);
+        job.repository.as_ref().or(self.defaults.repository.as_ref()).or_else(only).map(String::as_str)
+    }
+
     /// Makes every path absolute: `~/` means `home`, and other relative paths start at `base`.
     pub fn resolve_paths(&mut self, base: &Path, home: Option<&Path>) {
         let resolve = |path: &mut PathBuf| *path = absolute(path, base, home);

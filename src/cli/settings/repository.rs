@@ -128,6 +128,18 @@ keys! {
     }
 }
 
+impl RepositorySettings {
+    pub fn names_key(&self) -> bool {
+        !self.identity_file.is_empty() || self.passphrase_file.is_some() || self.passphrase_command.is_some()
+    }
+
+    /// Whether it names keys, and none of them is on this machine.
+    pub fn has_lost_keys(&self) -> bool {
+        let mut files = self.identity_file.iter().chain(&self.passphrase_file);
+        self.names_key() && self.passphrase_command.is_none() && !files.any(|file| file.exists())
+    }
+}
+
 impl S3Settings {
     /// `url` with the options of the table.
     pub fn fold(&self, url: &str) -> String {

@@ -17,13 +17,14 @@ use crate::cli::commands::man::RESTORE_SCRIPT;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::kits::{
-    Archive, CREDENTIALS, FOLDER, MANIFEST, Manifest, Note, PASSPHRASE, PROGRAM, SCHEMA, SITE,
+    Archive, CREDENTIALS, FOLDER, MANIFEST, Manifest, Note, PASSPHRASE, PROGRAM, SCHEMA, SITE, not_covered,
 };
 use crate::cli::opening::{self, prompts};
 use crate::cli::published::{RUNBOOKS, SiteFiles};
 use crate::cli::settings;
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::repo::open::Repository;
+use crate::repo::slots::list_slots;
 use crate::store::directory_of;
 use crate::store::s3::S3Store;
 use crate::store::s3::options::S3Options;
@@ -40,6 +41,7 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
     let path = args.output.clone().unwrap_or_else(|| format!("lifeboat-kit-{host}.tar").into());
     let path = std::path::absolute(&path).map_err(|error| SysError::at("find", &path, error))?;
     let before = Archive::read(&path)?;
+    expect_free_page(args, &path.with_extension("html"))?;
     let mut choice = context.repository(None)?;
     let typed = of_repository(&mut choice)?;
     let repository = opening::chosen(context, &choice, context.local_paths()?, Role::Restorer)?;
@@ -84,6 +86,7 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
         has_lost_key: false,
     };
     note.save(context)?;
+    warn(&manifest, key.is_new, &repository, context)?;
     let risk = page::risk(&key);
     if context.output.json {
         let schema = "lifeboat.kit-create/1";
@@ -93,6 +96,37 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
         tell(&path, page.as_deref(), &risk, &left_out, context)?;
     }
     Ok(if left_out.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
+}
+
+/// Refuses to write the page over a file that is not one.
+fn expect_free_page(args: &CreateArgs, path: &Path) -> Result<(), Failure> {
+    if (args.print || args.key.shares.is_some()) && path.exists() && !page::is_at(path) {
+        return Err(Failure::usage(format!("{} exists, and is not the page of a kit", escape::path(path)))
+            .hint("move it away, or give the kit another name; nothing was changed"));
+    }
+    Ok(())
+}
+
+/// Names the jobs that this kit does not bring back, and the keys of earlier kits.
+fn warn(
+    manifest: &Manifest,
+    has_new_key: bool,
+    repository: &Repository,
+    context: &Context,
+) -> Result<(), Failure> {
+    for (job, repository) in manifest.jobs_elsewhere(context.settings()?) {
+        context.output.warning(&not_covered(job, repository));
+    }
+    for slot in list_slots(repository.client())? {
+        if has_new_key && slot.name != manifest.slot && slot.parts.is_some_and(|parts| parts.label == "kit") {
+            context.output.warning(&format!(
+                "an earlier kit, of this host or another, still opens the repository; if it is no longer \
+                 needed: lifeboat key remove {} --not-stolen",
+                escape::shell(&slot.name)
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn tell(

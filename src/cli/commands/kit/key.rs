@@ -12,7 +12,7 @@ use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
 use crate::cli::kits::{Archive, FILE_MAX_BYTES, PASSPHRASE, Sharing};
 use crate::cli::opening::{prompts, read_passphrase};
-use crate::cli::secrets::{PassphraseSource, ask_new};
+use crate::cli::secrets::{PassphraseSource, ask_new, decode_line};
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::crypto::shares::{ShareError, TypedShare, combine, deal};
 use crate::repo::certificate::ANY_HOST;
@@ -23,7 +23,7 @@ use crate::sys::file::read_bounded;
 
 /// The passphrase that opens a kit, and its key slot.
 pub struct KitKey {
-    /// Unknown if the key of an earlier kit is kept.
+    /// Unknown if the key of an earlier kit is kept, and was not inside it.
     pub passphrase: Option<SecretText>,
     pub slot: String,
     pub is_new: bool,
@@ -65,6 +65,7 @@ impl KitKey {
         };
         match (before.filter(is_there), typed) {
             (Some(before), _) => Ok(Self {
+                passphrase: before.passphrase.as_deref().and_then(decode_line),
                 is_inside: before.passphrase.is_some(),
                 sharing: before.manifest.sharing,
                 ..old(&before.manifest.slot)
@@ -72,7 +73,9 @@ impl KitKey {
             (None, Some(passphrase)) => {
                 Ok(Self { passphrase: Some(passphrase), ..old(repository.keyring().origin()) })
             }
-            (None, None) => new(ask_new("New passphrase for the kit: ")?),
+            (None, None) => new(ask_new("New passphrase for the kit: ").map_err(|failure| {
+                failure.hint("give the kit a key with --new-passphrase-file, --shares 2/3 or --key-inside")
+            })?),
         }
     }
 
@@ -128,10 +131,7 @@ pub fn of_kit(
 ) -> Result<SecretText, Failure> {
     if let Some(file) = &args.file {
         let text = read_bounded(file, FILE_MAX_BYTES)?;
-        let text = String::from_utf8_lossy(&text).into_owned();
-        let lines = text.lines().filter(|line| !line.trim().is_empty());
-        let shares: Result<Vec<TypedShare>, ShareError> = lines.map(TypedShare::parse).collect();
-        return shares.and_then(|shares| combine(&shares)).map_err(refused);
+        return combine(&shares_in(&String::from_utf8_lossy(&text))?).map_err(refused);
     }
     let inside = Some(dir.join(PASSPHRASE)).filter(|path| path.exists());
     let source = PassphraseSource::of_flags(&context.global)
@@ -148,6 +148,18 @@ pub fn of_kit(
             }
         }
     }
+}
+
+/// The shares of a file. Each begins on a new line, and may continue on the next, as it is printed.
+fn shares_in(text: &str) -> Result<Vec<TypedShare>, Failure> {
+    let mut lines = text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty());
+    let mut shares = Vec::new();
+    while let Some((line, number)) = lines.next() {
+        let share = TypedShare::parse(line)
+            .or_else(|error| TypedShare::parse(&[line, lines.next().ok_or(error)?.0].concat()));
+        shares.push(share.map_err(|error| refused(error).context(format!("the share from line {number}")))?);
+    }
+    Ok(shares)
 }
 
 fn refused(error: ShareError) -> Failure {

@@ -37,9 +37,10 @@ pub fn run(args: &OpenArgs, context: &Context) -> CommandResult {
         })
     });
     match &opened {
-        Ok(_) => context
-            .output
-            .note(&format!("\nThe passphrase is in {} until you delete it.", escape::path(&kept))),
+        Ok(_) => context.output.note(&format!(
+            "\nThe passphrase is in {}. Delete it after `lifeboat setup`: commands need it until then.",
+            escape::path(&kept)
+        )),
         Err(failure) if failure.kind() == ErrorKind::Key => match before {
             Some(before) => atomic_write(&kept, &before)?,
             None => remove_if_present(&kept)?,
@@ -102,6 +103,13 @@ pub fn at_one_of<T>(
             }
             result => return result,
         }
+    }
+    // The usual advice is to create a repository, which helps nobody who has lost a machine.
+    if last.kind() == ErrorKind::NoRepository && last.message().contains("`lifeboat init`") {
+        last = Failure::new(last.kind(), format!("there is no repository at {}", manifest.urls.join(", ")));
+    }
+    if last.kind() == ErrorKind::NoRepository {
+        last = last.hint("mount its disk, or say where it is now with --repo");
     }
     Err(last)
 }

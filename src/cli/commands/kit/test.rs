@@ -22,7 +22,7 @@ use crate::cli::commands::kit::open::{at_one_of, manifest};
 use crate::cli::commands::kit::{TestArgs, key};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::kits::{FOLDER, Note, PASSPHRASE, PROGRAM};
+use crate::cli::kits::{Archive, FOLDER, Note, PASSPHRASE, PROGRAM, not_covered};
 use crate::cli::scratch::Scratch;
 use crate::repo::choose::series;
 use crate::repo::snapshot::Snapshot;
@@ -93,6 +93,17 @@ fn in_sandbox(archive: &Path, args: &TestArgs, context: &Context) -> Result<Docu
         })?;
     let problems = opened["problems"].as_array().into_iter().flatten().filter_map(Value::as_str);
     document.problems.extend(problems.map(str::to_owned));
+    // The kit knows only the jobs that there were when it was made.
+    if let (Some(kit), Ok(settings)) = (Archive::read(archive)?, context.settings()) {
+        let only = context.global.repo.as_deref().filter(|name| settings.repository.contains_key(*name));
+        for (job, repository) in kit.manifest.jobs_elsewhere(settings) {
+            let host = settings.job[job].host.as_ref().unwrap_or(&kit.manifest.host);
+            document.problems.retain(|problem| !problem.starts_with(&format!("{host}/{job}: ")));
+            if only.is_none_or(|only| only == repository) {
+                document.problems.push(not_covered(job, repository));
+            }
+        }
+    }
     Ok(document)
 }
 

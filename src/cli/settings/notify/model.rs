@@ -68,7 +68,7 @@ keys! {
         /// to the recipients of the failure.
         on: Vec<String> = OUTCOMES,
         /// Only these events: backup, check, copy, restore, replica, replica-sync, lock-audit, lock-extend,
-        /// prune, runbook, runbook-step, drill, recovery, mass-change (default: any).
+        /// prune, runbook, runbook-step, drill, recovery, mass-change, schedule (default: any).
         events: Vec<String>,
         /// Only events of this severity or higher.
         min_severity: Option<String> = SEVERITY,
