@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use serde::Serialize;
 
@@ -11,6 +12,7 @@ use crate::base::time::Clock as _;
 use crate::cli::choosing::own_host;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
+use crate::cli::settings::check::check;
 use crate::repo::certificate::ANY_HOST;
 use crate::repo::open::Repository;
 use crate::runbook::{library, lint};
@@ -103,6 +105,14 @@ impl SiteFiles {
         // The debug format separates names and texts unambiguously, and is only compared with itself.
         blake3::hash(format!("{title:?} {:?}", self.texts).as_bytes()).to_hex().to_string()
     }
+}
+
+/// The recovery point objective of a job in the configuration that `host` has published, if it can be read.
+pub fn rpo(repository: &Repository, host: &str, job: &str) -> Option<Duration> {
+    let name = format!("{CONFIGURATION}@{host}");
+    let found = library::fetch(repository.client(), repository.keyring(), &name, None).ok()?;
+    let settings = check(&found.published.text).ok()?;
+    settings.job.get(job)?.objectives.or(&settings.objectives).rpo
 }
 
 fn note(context: &Context) -> Result<PathBuf, Failure> {

@@ -20,6 +20,9 @@ pub fn screen(health: &Health, width: Option<usize>, style: Style) -> String {
     }
     text.push_str(&problems(&health.problems, width, style));
     let verdict = match (health.jobs.is_empty(), health.has_objectives, health.is_met) {
+        (_, _, true) if health.problems.iter().any(|problem| problem.is_critical) => {
+            style.red("Damage was found.")
+        }
         (true, ..) => "Nothing has been backed up, and the configuration has no jobs.".to_owned(),
         (_, false, _) => {
             "No objectives are set: [objectives] in lifeboat.toml says how old a backup may get.".into()

@@ -66,7 +66,7 @@ pub struct RunArgs {
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub rto: Option<Duration>,
 
-    /// How old the data may be, such as 24h (default: the configuration's recovery point objective)
+    /// How old the data may be, such as 24h (default: `rpo` of the configuration, or the published one)
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub rpo: Option<Duration>,
 

@@ -7,17 +7,20 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
 use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::commands::forget::plan::{GroupPlan, Wanted, plan, wanted};
 use crate::cli::commands::prune;
 use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
+use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::notifying::{self, Activity};
 use crate::cli::settings::retention::RetentionSettings;
 use crate::cli::values::{parse_duration, parse_host};
 use crate::cli::{health, opening, replicas};
 use crate::repo::forget::{Deed, New, decide};
+use crate::repo::open::Repository;
 use crate::repo::visible::Visibility;
 use crate::sys::clock::SystemClock;
 use crate::text::format;
@@ -81,6 +84,28 @@ fn parse_simulation(text: &str) -> Result<Duration, String> {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
+    let repository = forget(args, context).inspect_err(|failure| {
+        // The prune that was to follow has failed with it.
+        if args.prune
+            && failure.kind() != ErrorKind::Usage
+            && let Ok(choice) = context.repository(None)
+        {
+            notifying::ended(context, &Activity::of_repository("prune", &choice), &Err(failure.clone()));
+        }
+    })?;
+    if args.prune {
+        return prune::run_in(context, &repository);
+    }
+    Ok(if args.acts() { replicas::ended(context, repository.client()) } else { Outcome::Done })
+}
+
+impl Args {
+    fn acts(&self) -> bool {
+        !self.dry_run && self.simulate.is_none()
+    }
+}
+
+fn forget(args: &Args, context: &Context) -> Result<Repository, Failure> {
     let wanted = wanted(args, context)?;
     let job = if let Wanted::Jobs(jobs) = &wanted { jobs.first().map(|(_, job)| *job) } else { None };
     let repository = opening::changing(context, job, Role::Maintainer, "forgetting snapshots")?;
@@ -90,8 +115,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let protected: HashSet<_> = visibility.decisions.protected(now).into_keys().collect();
     let groups: Vec<GroupPlan> = plan(args, &wanted, &repository, &protected, now)?;
     let forgotten: Vec<_> = groups.iter().flat_map(GroupPlan::forgotten).collect();
-    let acts = !args.dry_run && args.simulate.is_none();
-    if acts && !forgotten.is_empty() {
+    if args.acts() && !forgotten.is_empty() {
         let new = New { deed: Deed::Forget, snapshots: forgotten.clone(), until: None, undoes: Vec::new() };
         decide(client, keyring, new, now)?;
         // Otherwise `status` would still show older data.
@@ -100,11 +124,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             context.output.warning(&format!("`lifeboat status` cannot show this: {}", failure.message()));
         }
     }
-    show(context, &groups, forgotten.len(), !acts)?;
-    if args.prune {
-        return prune::run_in(context, &repository);
-    }
-    Ok(if acts { replicas::ended(context, client) } else { Outcome::Done })
+    show(context, &groups, forgotten.len(), args)?;
+    Ok(repository)
 }
 
 #[derive(Serialize)]
@@ -126,8 +147,8 @@ struct Line<'a> {
     why: &'a str,
 }
 
-pub fn show(context: &Context, plans: &[GroupPlan], count: usize, is_dry_run: bool) -> CommandResult {
-    let output = &context.output;
+pub fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &Args) -> CommandResult {
+    let (output, is_dry_run) = (&context.output, !args.acts());
     if output.json {
         let groups: Vec<_> = plans.iter().map(document).collect();
         let schema = "lifeboat.forget/1";
@@ -170,6 +191,7 @@ pub fn show(context: &Context, plans: &[GroupPlan], count: usize, is_dry_run: bo
     output.text(&match (count, is_dry_run) {
         (0, _) => "nothing to forget\n".to_owned(),
         (_, true) => format!("{counted} would be forgotten\n"),
+        (_, false) if args.prune => format!("{counted} forgotten\n"),
         (_, false) => format!(
             "{counted} forgotten; `lifeboat prune` frees the space, and until then `lifeboat undelete` \
              brings them back\n"

@@ -17,7 +17,7 @@ use crate::cli::commands::runbook::begin::operator;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
-use crate::cli::opening;
+use crate::cli::{opening, published};
 use crate::crypto::derive::random_bytes;
 use crate::drill::error::DrillError;
 use crate::drill::prepare::{self, Prepared, is_meant, name_of, of_plan, of_snapshot};
@@ -227,13 +227,19 @@ fn rehearse(
         false => with_plans(&rehearsing, context, &subjects),
     }?;
     progress.finish();
+    // A machine without jobs of its own, such as a runner of CI, goes by what the hosts have published.
+    let is_visitor = context.settings()?.job.is_empty() && !args.random;
     for rehearsal in &mut rehearsals {
         if !args.tool_less {
             rehearsal.machine_seconds += opening_seconds;
             rehearsal.rto_seconds += opening_seconds;
         }
         let wanted = objectives(context, rehearsal.job.as_deref());
-        rehearsal.rpo_wanted_seconds = args.rpo.or(wanted.rpo).map(|wanted| wanted.as_secs());
+        let rpo = args.rpo.or(wanted.rpo).or_else(|| {
+            let job = rehearsal.job.as_deref().filter(|_| is_visitor)?;
+            published::rpo(&repository, &rehearsal.snapshots.first()?.host, job)
+        });
+        rehearsal.rpo_wanted_seconds = rpo.map(|wanted| wanted.as_secs());
         rehearsal.rto_wanted_seconds = args.rto.or(wanted.rto).map(|wanted| wanted.as_secs());
     }
     Ok((repository, rehearsals, has_ended))
