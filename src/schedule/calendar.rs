@@ -15,27 +15,35 @@ pub struct Calendar {
     pub systemd: Vec<String>,
     /// The first five fields of lines of a crontab.
     pub cron: Vec<String>,
+    /// Runs are at most this far apart.
+    gap_hours: u64,
 }
 
 impl Calendar {
     pub fn parse(text: &str) -> Result<Self, String> {
         let text = text.trim().to_lowercase();
         if text == "hourly" {
-            return Ok(Self { systemd: vec!["*-*-* *:00".into()], cron: vec!["0 * * * *".into()] });
+            return Ok(Self {
+                systemd: vec!["*-*-* *:00".into()],
+                cron: vec!["0 * * * *".into()],
+                gap_hours: 1,
+            });
         }
         let (days, times) = text.split_once(' ').ok_or("it needs days and times")?;
-        let (date, cron_days) = match days {
-            "daily" => ("*-*-*".to_owned(), "* * *".to_owned()),
-            "monthly" => ("*-*-01".to_owned(), "1 * *".to_owned()),
+        let (date, cron_days, gap_days) = match days {
+            "daily" => ("*-*-*".to_owned(), "* * *".to_owned(), 1),
+            "monthly" => ("*-*-01".to_owned(), "1 * *".to_owned(), 31),
             days => {
                 let number = |day| WEEK.iter().position(|known| *known == day).map(|at| at.to_string());
                 let numbers: Option<Vec<String>> = days.split(',').map(number).collect();
                 let numbers =
                     numbers.ok_or_else(|| format!("`{days}` is neither daily, monthly nor days"))?;
-                (format!("{days} *-*-*"), format!("* * {}", numbers.join(",")))
+                let two_weeks = [WEEK, WEEK].concat();
+                let idle = two_weeks.split(|day| days.contains(*day)).map(<[_]>::len).max().unwrap_or(0);
+                (format!("{days} *-*-*"), format!("* * {}", numbers.join(",")), idle as u64 + 1)
             }
         };
-        let mut calendar = Self { systemd: Vec::new(), cron: Vec::new() };
+        let mut calendar = Self { systemd: Vec::new(), cron: Vec::new(), gap_hours: gap_days * 24 };
         for time in times.split(',') {
             let (hour, minute) =
                 clock(time.trim()).ok_or_else(|| format!("`{time}` is not a time of day"))?;
@@ -43,6 +51,11 @@ impl Calendar {
             calendar.cron.push(format!("{minute} {hour} {cron_days}"));
         }
         Ok(calendar)
+    }
+
+    /// The age at which a backup is overdue: two hours are allowed for jitter and for the run itself.
+    pub fn overdue_hours(&self) -> u64 {
+        self.gap_hours + 2
     }
 }
 

@@ -9,6 +9,10 @@ use crate::schedule::calendar::Calendar;
 /// The first line of every file written by us, and of no others.
 pub const MARK: &str = "# Written by `lifeboat schedule install`";
 
+/// The task that reports missed objectives.
+pub const WATCH: &str = "watch";
+
+const KEEP_SERVERS: &str = "# A server that a hook has started must outlive the backup.\nKillMode=process\n";
 const SERVICE: &str = include_str!("lifeboat.service");
 const TIMER: &str = include_str!("lifeboat.timer");
 const CRON: &str = include_str!("lifeboat.cron");
@@ -52,11 +56,19 @@ pub struct Installation {
     /// Values of `LoadCredential=` and `LoadCredentialEncrypted=`, each with its key.
     pub credentials: Vec<String>,
     pub state_dir: PathBuf,
+    pub cache_dir: PathBuf,
+    /// Whether the run writes to a directory of another user.
+    pub is_guest: bool,
     /// Whether they run as root, with the system's directories.
     pub is_root: bool,
 }
 
 impl Task {
+    /// The job that it backs up, if it is a backup.
+    pub fn job(&self) -> Option<&String> {
+        self.words.get(1).filter(|_| self.words[0] == "backup")
+    }
+
     /// The names and texts of its files.
     pub fn files(&self, scheduler: Scheduler, installation: &Installation) -> Vec<(String, String)> {
         let fill = |template: &str| {
@@ -88,13 +100,18 @@ impl Task {
             Rights::Files(writable) => {
                 // A missing disk must not prevent the run from reporting it.
                 let paths = writable.iter().map(|path| quoted(&format!("-{}", path.display())));
-                FILES.replace("{writable}", &paths.collect::<Vec<_>>().join(" "))
+                let own = [&installation.state_dir, &installation.cache_dir].map(|path| argument(path));
+                FILES
+                    .replace("{override}", if installation.is_guest { " CAP_DAC_OVERRIDE" } else { "" })
+                    .replace("{own}", &own.join(" "))
+                    .replace("{writable}", &paths.collect::<Vec<_>>().join(" "))
             }
         };
+        let servers = if self.rights == Rights::System && self.job().is_some() { KEEP_SERVERS } else { "" };
         let text = template
-            .replace("{program}", &quoted(&installation.program.display().to_string()))
+            .replace("{program}", &executable(&installation.program))
             .replace("{variables}", &lines("Environment=", &variables))
-            .replace("{rights}", &format!("{}\n{rights}", lines("", &installation.credentials)));
+            .replace("{rights}", &format!("{}\n{servers}{rights}", lines("", &installation.credentials)));
         format!("{}\n", text.trim_end())
     }
 
@@ -102,9 +119,13 @@ impl Task {
     fn cron(&self, template: &str, installation: &Installation) -> String {
         let word = |path: &Path| format!("'{}'", path.display().to_string().replace('\'', "'\\''"));
         let lock = word(&installation.state_dir.join(format!("schedule-{}.lock", self.name)));
+        // `watch` has sent its alarms (5) itself, and would repeat them every hour.
+        let silent = if self.name == WATCH { "5|11" } else { "11|14" };
+        // Without -o, a server that a hook starts would inherit the lock, and keep it.
         let command = format!(
-            "sleep $(shuf -n 1 -i 0-1200); out=$(flock -n -E 11 {lock} nice -n 10 ionice -c 3 {} schedule \
-             run {} 2>&1) || case $? in 11|14) ;; *) echo \"$out\" ;; esac",
+            "sleep $(shuf -n 1 -i 0-1200); mkdir -p -m 700 {}; out=$(flock -n -o -E 11 {lock} nice -n 10 \
+             ionice -c 3 {} schedule run {} 2>&1) || case $? in {silent}) ;; *) echo \"$out\" ;; esac",
+            word(&installation.state_dir),
             word(&installation.program),
             self.name
         );
@@ -117,6 +138,27 @@ impl Task {
             .replace("{variables}", &variables.collect::<Vec<_>>().join("\n"))
             .replace("{lines}", &self.calendar.cron.iter().map(line).collect::<Vec<_>>().join("\n"))
     }
+}
+
+/// The configuration that a service or a cron file of ours runs with.
+pub fn configuration_of(text: &str) -> Option<PathBuf> {
+    let value = |start: &str| text.lines().find_map(|line| line.strip_prefix(start)?.strip_suffix('"'));
+    let unquoted = |word: &str| word.replace("%%", "%").replace("\\\"", "\"").replace("\\\\", "\\").into();
+    value("Environment=\"LIFEBOAT_CONFIG=").map(unquoted).or(value("LIFEBOAT_CONFIG=\"").map(PathBuf::from))
+}
+
+/// The start of a command of systemd, which refuses quotes and backslashes in the path of a program.
+fn executable(path: &Path) -> String {
+    let text = path.display().to_string();
+    if text.contains(['\'', '"', '\\', '$']) {
+        format!("/bin/sh -c 'exec \"$$@\"' sh {}", argument(path))
+    } else {
+        quoted(&text)
+    }
+}
+
+fn argument(path: &Path) -> String {
+    quoted(&path.display().to_string().replace('$', "$$"))
 }
 
 fn lines(key: &str, values: &[String]) -> String {

@@ -45,11 +45,11 @@ impl Hook {
         hook
     }
 
-    fn url(&self) -> String {
+    pub fn url(&self) -> String {
         format!("http://127.0.0.1:{}/in", self.port)
     }
 
-    fn say(&self, status: u16) {
+    pub fn say(&self, status: u16) {
         self.status.store(status, Ordering::SeqCst);
     }
 
@@ -58,7 +58,7 @@ impl Hook {
         self.bodies.lock().unwrap().iter().map(|(_, body)| body.clone()).collect()
     }
 
-    fn subjects(&self) -> Vec<String> {
+    pub fn subjects(&self) -> Vec<String> {
         self.seen().iter().map(|body| body["subject"].as_str().unwrap_or_default().to_owned()).collect()
     }
 }

@@ -4,8 +4,13 @@ use std::fs;
 use std::os::unix::fs::{PermissionsExt as _, chown};
 use std::path::Path;
 use std::process::Command;
+use std::time::Duration;
 
-use crate::notify::tool;
+use lifeboat::base::time::Clock as _;
+use lifeboat::health::record::Records;
+use lifeboat::sys::clock::SystemClock;
+
+use crate::notify::{Hook, tool};
 use crate::plan_runs::can_confine;
 use crate::program::{Run, Sandbox, finish};
 use crate::servers::{are_there, succeed};
@@ -230,19 +235,32 @@ fn cron_has_nothing_to_mail_when_all_is_well_and_the_reason_when_it_is_not() {
         }
         finish(command)
     };
+    fs::remove_dir_all(world.path("state")).unwrap();
+    // A server that the hook starts would keep every descriptor that the hook has.
+    let hook = format!(
+        "hooks.after = ['ls -l /proc/$$/fd >{0}; echo $PATH >>{0}']\nschedule",
+        world.path("seen").display()
+    );
+    fs::write(world.path("lifeboat.toml"), CONFIGURATION.replace("schedule", &hook)).unwrap();
     let well = cron();
     assert_eq!((well.stdout.as_str(), well.stderr.as_str()), ("", ""));
     assert_eq!(world.objects("snapshots").len(), 1);
+    let seen = fs::read_to_string(world.path("seen")).unwrap();
+    assert!(!seen.contains(".lock") && seen.contains("/usr/sbin"), "{seen}");
     fs::rename(world.path("identity"), world.path("gone")).unwrap();
     let ill = cron();
     assert!(ill.stdout.contains("identity"), "{ill:?}");
 }
 
 #[test]
-fn a_server_that_cannot_be_reached_and_a_metered_network_put_a_run_off() {
+fn a_server_that_cannot_be_reached_and_a_metered_network_put_a_run_off_until_it_is_overdue() {
     let world = scheduled();
     let away = "'s3://bucket/x?endpoint=http://127.0.0.1:1&region=x'";
-    fs::write(world.path("lifeboat.toml"), CONFIGURATION.replace("'repo'", away)).unwrap();
+    let hook = Hook::start();
+    fs::write(world.path("lifeboat.toml"), telling(&world, &hook).replace("'repo'", away)).unwrap();
+    let mut install = command(&world, &["schedule", "install", "--dir", "units"]);
+    install.env("AWS_ACCESS_KEY_ID", "x");
+    assert!(finish(install).stderr.contains("~/.aws/credentials"));
     let run = || {
         let mut command = command(&world, &["schedule", "run", "backup-home"]);
         command.env("AWS_ACCESS_KEY_ID", "x").env("AWS_SECRET_ACCESS_KEY", "x");
@@ -257,6 +275,102 @@ fn a_server_that_cannot_be_reached_and_a_metered_network_put_a_run_off() {
     script(&world.path("bin/busctl"), "echo u 1");
     let metered = run();
     assert_eq!((metered.status, metered.stderr.as_str()), (Some(14), "not now: the network is metered\n"));
+    assert!(hook.seen().is_empty());
+
+    fs::remove_file(world.path("bin/busctl")).unwrap();
+    fs::remove_dir_all(world.path("state/records")).unwrap();
+    let long_ago = SystemClock.now().minus(Duration::from_secs(27 * 3600));
+    Records::open(&world.path("state")).expected("backup", "home", long_ago).unwrap();
+    let late = run();
+    assert!(late.status == Some(1) && late.stderr.contains("not been backed up for 27 h"), "{late:?}");
+    assert!(hook.subjects()[0].contains("no good backup of home"), "{:?}", hook.seen());
+    assert_eq!(self::run(&world, &["schedule", "run", "watch"]).status, Some(0), "it is never put off");
+}
+
+/// The configuration, with a rule that sends every problem to `hook`.
+fn telling(world: &World, hook: &Hook) -> String {
+    fs::write(world.path("url"), hook.url()).unwrap();
+    format!(
+        "{CONFIGURATION}[[notify.rule]]\nto = ['hook']\n[channel.hook]\ntype = 'webhook'\nurl = 'file:url'\n"
+    )
+}
+
+#[test]
+fn the_timer_of_a_job_that_is_gone_is_listed_and_reported() {
+    let (world, hook) = (scheduled(), Hook::start());
+    install(&world);
+    fs::write(world.path("lifeboat.toml"), telling(&world, &hook).replace("schedule =", "# ")).unwrap();
+    let listed = run(&world, &["schedule", "list", "--dir", "units"]);
+    assert_eq!(listed.stdout.matches("orphaned").count(), 4, "{listed:?}");
+    assert_eq!(run(&world, &["schedule", "run", "backup-home"]).status, Some(2));
+    assert!(hook.subjects()[0].contains("schedule of backup-home failed"), "{:?}", hook.seen());
+    assert!(run(&world, &["schedule", "install", "--dir", "units"]).stderr.contains("schedule remove"));
+}
+
+#[test]
+fn a_second_configuration_leaves_the_schedules_of_the_first_alone() {
+    let world = scheduled();
+    fs::write(world.path("two.toml"), CONFIGURATION.replace("job.home", "job.other")).unwrap();
+    for with in ["systemd", "cron"] {
+        assert_eq!(run(&world, &["schedule", "install", "--dir", with, "--with", with]).status, Some(0));
+        for verb in ["install", "remove"] {
+            let run = run(&world, &["schedule", verb, "--dir", with, "--with", with, "--config", "two.toml"]);
+            assert_eq!((run.status, run.stdout.as_str()), (Some(2), ""), "{run:?}");
+        }
+    }
+}
+
+/// Runs `script` on a machine with a copy of /etc, where neither systemd nor cron runs. `$0` is the program.
+pub fn without_scheduler(home: &Sandbox, script: &str) -> Run {
+    let script = format!(
+        "set -ex; cp -a /etc etc; rm -rf etc/lifeboat etc/cron.d etc/systemd/system\n\
+         mount --bind etc /etc; mount -t tmpfs none /run\n{script}"
+    );
+    let mut command = Command::new("unshare");
+    command.args(["--mount", "--pid", "--fork", "--mount-proc", "sh", "-c", &script]);
+    command
+        .arg(env!("CARGO_BIN_EXE_lifeboat"))
+        .current_dir(home.path(""))
+        .env_clear()
+        .env("HOME", home.path(""));
+    command.env("PATH", format!("{}:/usr/sbin:/usr/bin:/sbin:/bin", home.path("bin").display()));
+    finish(command)
+}
+
+#[test]
+fn a_schedule_counts_as_installed_only_if_something_will_start_it() {
+    if !can_confine() {
+        return;
+    }
+    let world = scheduled();
+    script(&world.path("bin/systemctl"), "test \"$2\" != is-enabled");
+    let script = "export LIFEBOAT_CONFIG=$HOME/lifeboat.toml
+        $0 status | grep 'schedule: not installed'
+        $0 schedule install 2>&1 | grep 'cron is not running'
+        $0 schedule list | grep inactive
+        printf cron > /proc/$$/comm
+        $0 schedule install; $0 schedule list | grep yes
+        mkdir -p /run/systemd/system
+        $0 schedule install --with systemd; test -z \"$(ls /etc/cron.d)\"
+        $0 schedule list | grep inactive
+        $0 schedule install --with cron; test -z \"$(ls /etc/systemd/system)\"
+        $0 schedule list | grep yes
+        $0 schedule remove; test -z \"$(ls /etc/cron.d)\"
+        rm identity; $0 schedule install 2>&1 | grep 'lifeboat setup'";
+    let run = without_scheduler(&world.sandbox, script);
+    assert_eq!(run.status, Some(0), "{run:?}");
+}
+
+#[test]
+fn a_drill_without_a_configuration_goes_by_the_published_objective() {
+    let world = scheduled();
+    fs::write(world.path("lifeboat.toml"), format!("{CONFIGURATION}rpo = '26h'\n")).unwrap();
+    for words in [&["backup", "home", "--time", "2020-01-01T00:00"][..], &["config", "publish"]] {
+        let run = run(&world, words);
+        assert_eq!(run.status, Some(0), "{run:?}");
+    }
+    let drill = world.run(&["drill"]);
+    assert_eq!(drill.status, Some(5), "{drill:?}");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! `lifeboat schedule`: runs backups, and the maintenance of repositories, automatically.
 
 mod install;
+mod needs;
 mod tasks;
 
 use std::os::unix::process::CommandExt as _;
@@ -9,18 +10,26 @@ use std::process;
 use std::time::Duration;
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::time::Clock as _;
 use crate::cli::commands::schedule::install::Place;
 use crate::cli::commands::schedule::tasks::{plain, tasks};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::notifying::{self, Activity};
 use crate::cli::settings;
 use crate::cli::settings::model::JobSettings;
-use crate::schedule::files::{Scheduler, Task};
+use crate::health::picture::span;
+use crate::health::problems::Problem;
+use crate::health::record::Records;
+use crate::notify::alarm::advice;
+use crate::notify::event::Outcome as How;
+use crate::schedule::files::{Scheduler, Task, WATCH};
 use crate::schedule::later::{POWER, is_metered, is_on_battery};
 use crate::store::client::Client;
 use crate::store::directory_of;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
 use crate::text::table::{Shrink, Table};
 
@@ -36,7 +45,7 @@ pub enum Command {
     ///
     /// Run it again after each change of the configuration: it updates changed files, and removes those that
     /// are no longer needed. Files that it did not write are never changed. As root it installs for the
-    /// system, otherwise for the user.
+    /// system, otherwise for the user. Each of them can schedule one configuration.
     #[command(after_help = examples! {
         "lifeboat schedule install": "Install everything that the configuration schedules.",
         "lifeboat schedule install home": "Only the backups of the job `home`.",
@@ -64,8 +73,8 @@ pub enum Command {
     /// Run a task of `schedule list` like its timer does, unless it should be postponed
     ///
     /// Exit status 14 if this machine is on battery, its network is metered, or the repository's server
-    /// cannot be reached; systemd then tries again every quarter of an hour. Otherwise the exit status is
-    /// that of the task's command.
+    /// cannot be reached; systemd then tries again every quarter of an hour. A backup that is overdue fails
+    /// instead, and people are notified. Otherwise the exit status is that of the task's command.
     #[command(after_help = examples! {
         "lifeboat schedule run backup-home": "Do what the timer does.",
     })]
@@ -75,7 +84,7 @@ pub enum Command {
     },
 }
 
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 pub struct PlaceArgs {
     /// Only these jobs, or tasks as `lifeboat schedule list` names them
     #[arg(value_name = "JOB|TASK")]
@@ -104,7 +113,7 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
             install::install(&Place::new(args, context)?, &chosen(args, context)?, context)
         }
         Command::Print(args) => print(args, context),
-        Command::Remove(args) => install::remove(&Place::new(args, context)?, &args.names, context),
+        Command::Remove(args) => install::remove(&Place::new(args, context)?, args, context),
         Command::List(args) => list(args, context),
         Command::Run { task } => run_task(task, context),
     }
@@ -119,8 +128,10 @@ fn is_meant(name: &str, task: &str) -> bool {
 fn chosen(args: &PlaceArgs, context: &Context) -> Result<Vec<(Task, bool)>, Failure> {
     let tasks = tasks(context)?;
     if tasks.is_empty() {
-        return Err(Failure::usage("the configuration schedules nothing")
-            .hint("add `schedule = \"daily 02:17\"` to a [job.NAME] of lifeboat.toml"));
+        return Err(Failure::usage("the configuration schedules nothing").hint(
+            "add `schedule = \"daily 02:17\"` to a [job.NAME] of lifeboat.toml, or end all scheduled runs \
+             with `lifeboat schedule remove`",
+        ));
     }
     if let Some(name) = args.names.iter().find(|name| !tasks.iter().any(|task| is_meant(name, &task.name))) {
         return Err(Failure::usage(format!("nothing called {name} is scheduled"))
@@ -143,38 +154,67 @@ fn print(args: &PlaceArgs, context: &Context) -> CommandResult {
 
 fn list(args: &PlaceArgs, context: &Context) -> CommandResult {
     let place = Place::new(args, context)?;
-    let chosen = chosen(args, context)?;
+    let tasks = tasks(context)?;
+    let orphans = if args.names.is_empty() { place.orphans(&tasks, context) } else { Vec::new() };
+    let chosen = if tasks.is_empty() && !orphans.is_empty() { Vec::new() } else { chosen(args, context)? };
+    let row = |task: &str, when: &str, command: String, installed: &'static str| {
+        object! { task: task.to_owned(), when: when.to_owned(), command, installed }
+    };
     let mut rows = Vec::new();
     for (task, _) in chosen.iter().filter(|(_, is_chosen)| *is_chosen) {
-        let installed = place.state(task, context)?;
-        rows.push(object! { task: &task.name, when: &task.when, command: task.words.join(" "), installed });
+        rows.push(row(&task.name, &task.when, task.words.join(" "), place.state(task, context)?));
     }
+    rows.extend(orphans.iter().map(|name| row(name, "", String::new(), "orphaned")));
     if context.output.json {
         let document = object! { schema: "lifeboat.schedule/1", directory: &place.dir, tasks: rows };
         return context.output.document(&document);
     }
     let mut table = Table::of("TASK  WHEN");
     table = table.words("INSTALLED", Shrink::Never).words("COMMAND", Shrink::End);
-    rows.iter().for_each(|row| table.row([row.task, row.when, row.installed, &row.command]));
+    rows.iter().for_each(|row| table.row([row.task.as_str(), &row.when, row.installed, &row.command]));
     context.output.table(&table)?;
     if rows.iter().any(|row| row.installed != "yes") {
-        context.output.note("`lifeboat schedule install` installs what is missing or outdated");
+        context.output.note("`lifeboat schedule install` makes the schedule match the configuration");
     }
     Ok(Outcome::Done)
 }
 
+/// Whether every task is installed as configured and will start, and no others are.
+pub fn is_installed(context: &Context) -> Result<bool, Failure> {
+    let (place, tasks) = (Place::new(&PlaceArgs::default(), context)?, tasks(context)?);
+    let is_there = |task: &Task| matches!(place.state(task, context), Ok("yes"));
+    Ok(tasks.iter().all(is_there) && place.orphans(&tasks, context).is_empty())
+}
+
+/// The line of `status` about tasks that will not start.
+pub fn problem(context: &Context) -> Option<Problem> {
+    let (place, tasks) = (Place::new(&PlaceArgs::default(), context).ok()?, tasks(context).ok()?);
+    let idle = tasks.iter().filter(|task| matches!(place.state(task, context), Ok("no" | "inactive")));
+    let names: Vec<&str> = idle.map(|task| task.name.as_str()).collect();
+    let text = format!("not installed, or not active: {}", names.join(", "));
+    (!names.is_empty()).then(|| Problem::new("schedule", text, "lifeboat schedule install".into()))
+}
+
 /// Runs one scheduled task: checks whether it should run now, and replaces this process with its command.
 pub fn run_task(name: &str, context: &Context) -> CommandResult {
-    let tasks = tasks(context)?;
-    let task = tasks.iter().find(|task| task.name == name).ok_or_else(|| {
-        Failure::usage(format!("nothing called {name} is scheduled"))
-            .hint("`lifeboat schedule install` removes timers of jobs that are gone")
+    let found = tasks(context).and_then(|tasks| {
+        tasks.into_iter().find(|task| task.name == name).ok_or_else(|| {
+            Failure::usage(format!("nothing called {name} is scheduled"))
+                .hint("`lifeboat schedule install` removes timers of jobs that are gone")
+        })
+    });
+    let task = found.inspect_err(|failure| {
+        if context.has_settings() {
+            let text = advice(failure.message(), "lifeboat schedule install");
+            notifying::tell(context, &Activity::begin("schedule", name), How::Failed, &text);
+        }
     })?;
     let named = JobSettings { repository: Some(task.repository.clone()), ..JobSettings::default() };
     let choice = context.repository(Some(&named))?;
-    if let Some(why) = reason_to_wait(choice) {
-        context.output.note(&format!("not now: {why}"));
-        return Ok(Outcome::Told(ErrorKind::NotNow));
+    if name != WATCH
+        && let Some(why) = reason_to_wait(choice)
+    {
+        return postpone(&task, why, context);
     }
     let program = std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))?;
     let mut command = process::Command::new(&program);
@@ -184,6 +224,27 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
     }
     // Returns only if it fails.
     Err(SysError::at("run", &program, command.exec()).into())
+}
+
+/// Ends with "not now", or reports a failed backup once the last one is too old.
+fn postpone(task: &Task, why: &str, context: &Context) -> CommandResult {
+    if let Some(job) = task.job() {
+        let now = SystemClock.now();
+        let record = Records::open(&context.state_dir()?).expected("backup", job, now)?;
+        let age_seconds = now.seconds - record.done_at().unwrap_or(record.known_since).seconds;
+        let rpo = context.settings()?.job[job].objectives.rpo;
+        if age_seconds.unsigned_abs() > rpo.map_or(task.calendar.overdue_hours() * 3600, |rpo| rpo.as_secs())
+        {
+            let text = format!("{why}, and {job} has not been backed up for {}", span(age_seconds));
+            let result = Err(Failure::new(ErrorKind::Failed, text));
+            let repository = Some(task.repository.clone());
+            let activity = Activity { job: Some(job.clone()), repository, ..Activity::begin("backup", job) };
+            notifying::ended(context, &activity, &result);
+            return result;
+        }
+    }
+    context.output.note(&format!("not now: {why}"));
+    Ok(Outcome::Told(ErrorKind::NotNow))
 }
 
 fn reason_to_wait(mut choice: RepositoryChoice) -> Option<&'static str> {

@@ -1,6 +1,7 @@
 //! `lifeboat status`: shows whether everything is all right, and if not, what to type.
 
 use crate::base::error_kind::ErrorKind;
+use crate::cli::commands::schedule;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::health;
@@ -33,7 +34,8 @@ pub struct Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let silent = if args.refresh { health::refresh(context)? } else { None };
-    let health = health::picture(context, false)?;
+    let mut health = health::picture(context, false)?;
+    health.problems.extend(schedule::problem(context));
     let output = &context.output;
     if output.json {
         output.document(&health)?;

@@ -1,17 +1,17 @@
 //! Writes and removes the systemd or cron files that start runs, and no files from anybody else.
 
-use std::collections::BTreeSet;
 use std::fs::{self, Permissions};
 use std::io::{self, Write as _};
-use std::os::unix::fs::PermissionsExt as _;
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::schedule::{PlaceArgs, is_meant};
+use crate::cli::commands::schedule::{PlaceArgs, is_meant, needs};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::notifying::{self, Activity};
 use crate::cli::settings;
-use crate::schedule::files::{Installation, MARK, Rights, Scheduler, Task};
+use crate::schedule::files::{Installation, MARK, Rights, Scheduler, Task, configuration_of};
 use crate::sys::command::{Input, Invocation};
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write_with, create_private_dir, remove_if_present};
@@ -20,6 +20,9 @@ use crate::text::escape;
 /// The directories in which systemd looks for plain and for encrypted credentials.
 const CREDENTIALS: [(&str, &str); 2] =
     [("LoadCredential", "/etc/credstore"), ("LoadCredentialEncrypted", "/etc/credstore.encrypted")];
+
+const UNITS: &str = "/etc/systemd/system";
+const CRON_FILES: &str = "/etc/cron.d";
 
 /// The directory of the files, and the program that reads them.
 pub struct Place {
@@ -33,12 +36,12 @@ pub struct Place {
 impl Place {
     pub fn new(args: &PlaceArgs, context: &Context) -> Result<Self, Failure> {
         let is_root = context.environment.is_root;
-        let runs_systemd = Path::new("/run/systemd/system").exists();
-        let scheduler = args.with.unwrap_or(if runs_systemd { Scheduler::Systemd } else { Scheduler::Cron });
+        let scheduler =
+            args.with.unwrap_or(if runs_systemd() { Scheduler::Systemd } else { Scheduler::Cron });
         let dir = match (&args.dir, scheduler) {
             (Some(dir), _) => dir.clone(),
-            (None, Scheduler::Systemd) if is_root => "/etc/systemd/system".into(),
-            (None, Scheduler::Cron) => "/etc/cron.d".into(),
+            (None, Scheduler::Systemd) if is_root => UNITS.into(),
+            (None, Scheduler::Cron) => CRON_FILES.into(),
             (None, Scheduler::Systemd) => {
                 let config = context.environment.path("XDG_CONFIG_HOME").filter(|path| path.is_absolute());
                 let home = || Some(context.environment.path("HOME")?.join(".config"));
@@ -46,7 +49,51 @@ impl Place {
                 config.join("systemd/user")
             }
         };
-        Ok(Self { dir, scheduler, is_root, is_live: args.dir.is_none() })
+        let place = Self { dir, scheduler, is_root, is_live: args.dir.is_none() };
+        // An earlier `--with cron` still holds.
+        let is_open = args.with.is_none() && scheduler == Scheduler::Systemd && place.own().is_empty();
+        Ok(place.other().filter(|_| is_open).unwrap_or(place))
+    }
+
+    /// The place of this machine's other scheduler, if it has files of ours.
+    fn other(&self) -> Option<Self> {
+        let (dir, scheduler, is_live) = match self.scheduler {
+            Scheduler::Systemd => (CRON_FILES, Scheduler::Cron, true),
+            Scheduler::Cron => (UNITS, Scheduler::Systemd, runs_systemd()),
+        };
+        let other = Self { dir: dir.into(), scheduler, is_root: true, is_live };
+        (self.is_live && self.is_root && !other.own().is_empty()).then_some(other)
+    }
+
+    /// Whether the runs belong in the user's crontab, which only the user edits.
+    fn is_crontab(&self) -> bool {
+        self.is_live && self.scheduler == Scheduler::Cron && !self.is_root
+    }
+
+    /// Fails if the files here run another configuration that still exists.
+    fn expect_ours(&self, context: &Context) -> Result<(), Failure> {
+        let ours = settings::locate(context.global.config.as_deref(), &context.environment);
+        let Some(ours) = ours.map(|path| path.canonicalize().unwrap_or(path)) else { return Ok(()) };
+        let read = |(path, _): (PathBuf, String)| {
+            configuration_of(&fs::read_to_string(path).ok()?)?.canonicalize().ok()
+        };
+        let Some(other) = self.own().into_iter().filter_map(read).find(|path| *path != ours) else {
+            return Ok(());
+        };
+        let other = escape::shell(&other.to_string_lossy());
+        Err(Failure::usage(format!("the installed schedules are those of {other}; nothing was changed"))
+            .hint(format!("put all jobs into one file, or run `lifeboat schedule remove --config {other}`")))
+    }
+
+    /// The names of installed tasks that the configuration no longer has.
+    pub fn orphans(&self, tasks: &[Task], context: &Context) -> Vec<String> {
+        if self.is_crontab() || self.expect_ours(context).is_err() {
+            return Vec::new();
+        }
+        let mut names: Vec<String> = self.own().into_iter().map(|(_, name)| name).collect();
+        names.retain(|name| tasks.iter().all(|task| task.name != *name));
+        names.dedup();
+        names
     }
 
     pub fn files(&self, task: &Task, context: &Context) -> Result<Vec<(String, String)>, Failure> {
@@ -57,24 +104,31 @@ impl Place {
         let program = std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))?;
         let config = settings::locate(context.global.config.as_deref(), &context.environment)
             .and_then(|path| std::path::absolute(path).ok());
-        let state_dir = context.state_dir()?;
+        let (state_dir, cache_dir) = (context.state_dir()?, context.cache_dir()?);
         // The same directories that `lifeboat status` uses for the current user.
         let variables = [
             ("HOME", context.environment.path("HOME")),
             ("LIFEBOAT_CONFIG", config),
             ("LIFEBOAT_STATE_DIR", Some(state_dir.clone())),
-            ("LIFEBOAT_CACHE_DIR", Some(context.cache_dir()?)),
+            ("LIFEBOAT_CACHE_DIR", Some(cache_dir.clone())),
         ];
         let variables = variables.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-        let credentials = if self.has_key(task, context)? { Vec::new() } else { self.credentials() };
-        Ok(Installation { program, variables, credentials, state_dir, is_root: self.is_root })
-    }
-
-    /// Whether the configuration names a key of the task's repository.
-    fn has_key(&self, task: &Task, context: &Context) -> Result<bool, Failure> {
-        let repository = &context.settings()?.repository[&task.repository];
-        let has_passphrase = repository.passphrase_file.is_some() || repository.passphrase_command.is_some();
-        Ok(has_passphrase || !repository.identity_file.is_empty())
+        let credentials = if context.settings()?.repository[&task.repository].names_key() {
+            Vec::new()
+        } else {
+            self.credentials()
+        };
+        let is_foreign = |dir: &PathBuf| dir.metadata().is_ok_and(|found| found.uid() != 0);
+        let is_guest = matches!(&task.rights, Rights::Files(dirs) if dirs.iter().any(is_foreign));
+        Ok(Installation {
+            program,
+            variables,
+            credentials,
+            state_dir,
+            cache_dir,
+            is_guest,
+            is_root: self.is_root,
+        })
     }
 
     /// The keys that systemd stores for us, as lines of a unit.
@@ -88,16 +142,43 @@ impl Place {
         there.map(|(key, name, path)| format!("{key}={name}:{}", path.display())).collect()
     }
 
+    /// Whether the task is installed: `yes`, `no`, `outdated`, or `inactive` if nothing would start it.
     pub fn state(&self, task: &Task, context: &Context) -> Result<&'static str, Failure> {
         let files = self.files(task, context)?;
+        if self.is_crontab() {
+            let listed = Invocation::new("crontab", ["-l"]).run(Input::Nothing, None);
+            let listed = listed.map(|listed| listed.text()).unwrap_or_default();
+            let is_there = |line: &str| line.starts_with('#') || listed.lines().any(|one| one == line);
+            return Ok(if files.iter().all(|(_, text)| text.lines().all(is_there)) { "yes" } else { "no" });
+        }
         let present =
             files.iter().map(|(name, text)| Some(fs::read_to_string(self.dir.join(name)).ok()? == *text));
         let present: Vec<Option<bool>> = present.collect();
-        Ok(match present.iter().all(|same| *same == Some(true)) {
-            true => "yes",
-            false if present.iter().all(Option::is_none) => "no",
-            false => "outdated",
+        Ok(if present.iter().all(Option::is_none) || self.expect_ours(context).is_err() {
+            "no"
+        } else if !self.is_active(task) {
+            "inactive"
+        } else if present.iter().all(|same| *same == Some(true)) {
+            "yes"
+        } else {
+            "outdated"
         })
+    }
+
+    fn is_active(&self, task: &Task) -> bool {
+        let timer = format!("lifeboat-{}.timer", task.name);
+        let is_so = |question: &str| self.systemctl(&[question, &timer]).is_ok();
+        !self.lacks_cron() && is_so("is-enabled") && is_so("is-active")
+    }
+
+    fn lacks_cron(&self) -> bool {
+        let is_cron = |process: fs::DirEntry| {
+            let name = fs::read_to_string(process.path().join("comm")).unwrap_or_default();
+            matches!(name.trim(), "cron" | "crond")
+        };
+        self.is_live
+            && self.scheduler == Scheduler::Cron
+            && !fs::read_dir("/proc").into_iter().flatten().flatten().any(is_cron)
     }
 
     /// The files written by us, with the names of their tasks.
@@ -127,40 +208,38 @@ impl Place {
             return Ok(());
         }
         let what = invocation.display();
-        Err(Failure::new(ErrorKind::Failed, format!("`{what}` {}", finished.describe())))
+        let failure = Failure::new(ErrorKind::Failed, format!("`{what}` {}", finished.describe()));
+        let hint = "a user's timers need that user's systemd: log in as the user, or run `loginctl \
+                    enable-linger USER` as root and set XDG_RUNTIME_DIR=/run/user/UID";
+        Err(if self.is_root { failure } else { failure.hint(hint) })
     }
 
     /// Removes files, after stopping their timers.
     fn clear(&self, files: &[(PathBuf, String)], context: &Context) -> Result<(), Failure> {
-        for (path, _) in files {
+        for (path, task) in files {
             if let Some(timer) =
                 path.file_name().and_then(|name| name.to_str()).filter(|name| name.ends_with(".timer"))
             {
                 self.systemctl(&["disable", "--now", timer])?;
             }
             remove_if_present(path)?;
+            if context.settings().is_ok() {
+                notifying::resolve(context, &Activity::begin("schedule", task), None);
+            }
             context.output.text(&format!("removed {}\n", escape::path(path)))?;
         }
         Ok(())
     }
 }
 
-/// Updates the files according to the configuration. Tasks that were not selected are not changed.
-pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> CommandResult {
-    if place.is_live && place.scheduler == Scheduler::Cron && !place.is_root {
-        return Err(Failure::usage("without systemd, only root can install schedules")
-            .hint("`lifeboat schedule print --with cron` prints lines for `crontab -e`"));
-    }
-    let (mut changed, mut keyless) = (Vec::new(), BTreeSet::new());
-    for (task, _) in tasks.iter().filter(|(_, is_chosen)| *is_chosen) {
-        if let Rights::Files(_) = task.rights {
-            // A unit can only get access to directories that exist.
-            create_private_dir(&context.state_dir()?)?;
-            create_private_dir(&context.cache_dir()?)?;
-        }
-        if !place.has_key(task, context)? && place.credentials().is_empty() {
-            keyless.insert(&task.repository);
-        }
+fn runs_systemd() -> bool {
+    Path::new("/run/systemd/system").exists()
+}
+
+/// The files that are missing or differ, with their new texts.
+fn changed(place: &Place, tasks: &[&Task], context: &Context) -> Result<Vec<(PathBuf, String)>, Failure> {
+    let mut changed = Vec::new();
+    for task in tasks {
         for (name, text) in place.files(task, context)? {
             let path = place.dir.join(name);
             match fs::read_to_string(&path) {
@@ -175,6 +254,24 @@ pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> Comm
             }
         }
     }
+    Ok(changed)
+}
+
+/// Updates the files according to the configuration. Tasks that were not selected are not changed.
+pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> CommandResult {
+    if place.is_crontab() {
+        return Err(Failure::usage("without systemd, only root can install schedules")
+            .hint("`lifeboat schedule print --with cron` prints lines for `crontab -e`"));
+    }
+    let other = place.other();
+    other.iter().chain([place]).try_for_each(|place| place.expect_ours(context))?;
+    let chosen: Vec<&Task> = tasks.iter().filter(|(_, is_chosen)| *is_chosen).map(|(task, _)| task).collect();
+    if place.is_live {
+        needs::expect_keys(&chosen, context)?;
+    }
+    let changed = changed(place, &chosen, context)?;
+    create_private_dir(&context.state_dir()?)?;
+    create_private_dir(&context.cache_dir()?)?;
     let is_gone = |(_, name): &(PathBuf, String)| !tasks.iter().any(|(task, _)| task.name == *name);
     let gone: Vec<_> = place.own().into_iter().filter(is_gone).collect();
     fs::create_dir_all(&place.dir).map_err(|error| SysError::at("create", &place.dir, error))?;
@@ -187,15 +284,21 @@ pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> Comm
     }
     place.clear(&gone, context)?;
     place.systemctl(&["daemon-reload"])?;
-    let chosen = tasks.iter().filter(|(_, is_chosen)| *is_chosen);
-    let timers: Vec<String> = chosen.map(|(task, _)| format!("lifeboat-{}.timer", task.name)).collect();
+    let timers: Vec<String> = chosen.iter().map(|task| format!("lifeboat-{}.timer", task.name)).collect();
     place.systemctl(
         &[&["enable", "--now"], timers.iter().map(String::as_str).collect::<Vec<_>>().as_slice()].concat(),
     )?;
-    for name in keyless {
-        let text = "has no key, and nobody can type one at night: add identity_file or passphrase_file";
-        context.output.warn(&format!("[repository.{}] {text}", escape::text(name)));
+    if place.lacks_cron() {
+        return Err(Failure::new(ErrorKind::Failed, "cron is not running, so no backup will start")
+            .hint("install and start it, such as with `apt install cron` and `service cron start`"));
     }
+    if let Some(other) = other {
+        let mut replaced = other.own();
+        replaced.retain(|file| is_gone(file) || chosen.iter().any(|task| task.name == file.1));
+        other.clear(&replaced, context)?;
+        other.systemctl(&["daemon-reload"])?;
+    }
+    needs::warn(&chosen, !place.credentials().is_empty(), context)?;
     if changed.is_empty() && gone.is_empty() {
         context.output.note("everything is already installed");
     }
@@ -207,8 +310,12 @@ pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> Comm
     Ok(Outcome::Done)
 }
 
-pub fn remove(place: &Place, names: &[String], context: &Context) -> CommandResult {
-    let own = place.own();
+/// Removes the files of both schedulers, unless one is named.
+pub fn remove(place: &Place, args: &PlaceArgs, context: &Context) -> CommandResult {
+    let (names, other) = (&args.names, place.other().filter(|_| args.with.is_none()));
+    let places = || other.iter().chain([place]);
+    places().try_for_each(|place| place.expect_ours(context))?;
+    let own: Vec<_> = places().flat_map(Place::own).collect();
     if let Some(name) = names.iter().find(|name| !own.iter().any(|(_, task)| is_meant(name, task))) {
         return Err(Failure::usage(format!(
             "nothing called {name} is installed in {}",
@@ -216,12 +323,14 @@ pub fn remove(place: &Place, names: &[String], context: &Context) -> CommandResu
         )));
     }
     let is_chosen = |task: &str| names.is_empty() || names.iter().any(|name| is_meant(name, task));
-    let chosen: Vec<_> = own.into_iter().filter(|(_, task)| is_chosen(task)).collect();
-    if chosen.is_empty() {
+    if own.is_empty() {
         context.output.note("nothing is installed");
         return Ok(Outcome::Done);
     }
-    place.clear(&chosen, context)?;
-    place.systemctl(&["daemon-reload"])?;
+    for place in places() {
+        let chosen: Vec<_> = place.own().into_iter().filter(|(_, task)| is_chosen(task)).collect();
+        place.clear(&chosen, context)?;
+        place.systemctl(&["daemon-reload"])?;
+    }
     Ok(Outcome::Done)
 }

@@ -10,11 +10,11 @@ use std::time::Duration;
 use crate::base::duration::spell;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::cli::settings::model::{Job, JobSettings, Settings};
+use crate::cli::settings::model::{Job, JobSettings};
 use crate::cli::settings::repository::RepositorySettings;
 use crate::cli::settings::retention::RetentionSettings;
 use crate::schedule::calendar::{Calendar, within};
-use crate::schedule::files::{Rights, Task};
+use crate::schedule::files::{Rights, Task, WATCH};
 use crate::store::directory_of;
 
 /// All runs, backups first.
@@ -23,7 +23,7 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
     let mut tasks = Vec::new();
     let mut of_repository: BTreeMap<&str, Vec<Job<'_>>> = BTreeMap::new();
     for (name, job) in settings.job.iter().filter(|(_, job)| job.schedule.is_some()) {
-        let repository = repository_of(settings, job).ok_or_else(|| {
+        let repository = settings.repository_of(job).ok_or_else(|| {
             Failure::usage(format!("job {name} is scheduled, but the configuration has no repository for it"))
                 .hint("add a table [repository.NAME] with its `url`")
         })?;
@@ -51,13 +51,13 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
             )?);
         }
     }
+    // A run that never starts cannot report that itself.
+    if let Some(first) = tasks.first().filter(|_| !settings.channel.is_empty()) {
+        let words = ["watch", "--once"].map(str::to_owned).to_vec();
+        let watch = task(context, (WATCH.into(), words), &first.repository, "hourly".into(), false)?;
+        tasks.push(watch);
+    }
     Ok(tasks)
-}
-
-fn repository_of<'a>(settings: &'a Settings, job: &'a JobSettings) -> Option<&'a str> {
-    let only = || settings.repository.keys().next().filter(|_| settings.repository.len() == 1);
-    let name = job.repository.as_ref().or(settings.defaults.repository.as_ref()).or_else(only);
-    name.map(String::as_str)
 }
 
 /// The maintenance of a repository besides its backups: a verb, its arguments, and the schedule.

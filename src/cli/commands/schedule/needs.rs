@@ -1,0 +1,50 @@
+//! Finds what a scheduled run will lack: it has no terminal, and neither the options nor the variables of the
+//! shell that installs it.
+
+use std::collections::BTreeSet;
+
+use crate::base::error_kind::ErrorKind;
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::cli::{environment, kits};
+use crate::schedule::files::Task;
+use crate::store::directory_of;
+
+/// Fails if the keys that the configuration names for a task are not on this machine.
+pub fn expect_keys(tasks: &[&Task], context: &Context) -> Result<(), Failure> {
+    let repositories = &context.settings()?.repository;
+    let Some(task) = tasks.iter().find(|task| repositories[&task.repository].has_lost_keys()) else {
+        return Ok(());
+    };
+    let text = format!("[repository.{}] names a key that is not on this machine", task.repository);
+    Err(Failure::new(ErrorKind::Key, text)
+        .hint("`lifeboat setup` makes a new one, and installs the schedule"))
+}
+
+/// Warns of what only the administrator can judge: a drop-in or a role of the machine may provide it.
+pub fn warn(tasks: &[&Task], has_credentials: bool, context: &Context) -> Result<(), Failure> {
+    let has_file =
+        context.environment.path("HOME").is_some_and(|home| home.join(".aws/credentials").exists());
+    let is_in_shell = !has_file && environment::named("AWS_ACCESS_KEY_ID").is_some();
+    for name in tasks.iter().map(|task| &task.repository).collect::<BTreeSet<_>>() {
+        let repository = &context.settings()?.repository[name];
+        let warn = |text: &str| context.output.warning(&format!("[repository.{name}] {text}"));
+        if !repository.names_key() && !has_credentials {
+            warn("has no key, and nobody can type one at night: add identity_file or passphrase_file");
+        }
+        if kits::is_only_key(repository) {
+            warn("opens only with the passphrase in the kit: `lifeboat setup` gives this machine a key");
+        }
+        let mut urls = repository.replica.iter().map(|replica| &replica.url).chain([&repository.url]);
+        if is_in_shell && urls.any(|url| directory_of(url).is_none()) {
+            warn("will not get AWS_ACCESS_KEY_ID from this shell: put the key into ~/.aws/credentials");
+        }
+    }
+    if std::env::current_exe().is_ok_and(|program| kits::is_unpacked(&program)) {
+        context.output.warning(
+            "the schedule runs the program in the kit: before you delete that, copy it to /usr/local/bin, \
+             and run `lifeboat schedule install`",
+        );
+    }
+    Ok(())
+}
