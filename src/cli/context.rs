@@ -201,7 +201,7 @@ impl Context {
     }
 
     /// Shells do not expand the `~` of --repo=~/DIR.
-    fn expand_home(&self, url: String) -> String {
+    pub fn expand_home(&self, url: String) -> String {
         let home = self.environment.get("HOME").and_then(|home| home.to_str());
         match (url.strip_prefix("~/"), home) {
             (Some(below), Some(home)) => format!("{home}/{below}"),

@@ -108,6 +108,12 @@ impl Failure {
         self
     }
 
+    /// Adds a hint below the one that it has.
+    pub fn also_hint(self, hint: &str) -> Self {
+        let both = self.hint.as_ref().map_or_else(|| hint.to_owned(), |first| format!("{first}\n{hint}"));
+        self.hint(both)
+    }
+
     /// Appends a second failure.
     pub fn and(mut self, other: &Failure) -> Self {
         self.message = format!("{}\nbesides, {}", self.message, other.message);

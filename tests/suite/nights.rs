@@ -128,14 +128,21 @@ fn a_machine_is_set_up_lives_through_bad_nights_and_begins_again_from_its_kit() 
         mkdir -p /home/alice /backup $units; echo first > /home/alice/diary
         mount -t tmpfs -o size=6m,mode=700 none /backup
         printf '[Service]\\nEnvironmentFile=-/run/clock.env\\n' > $units/clock.conf
+        # Only the nights of this test are to run something.
+        timers=/etc/systemd/system/lifeboat-.timer.d; mkdir $timers
+        printf '[Timer]\\nOnCalendar=\\nOnCalendar=2099-01-01\\n' > $timers/never.conf
         echo 'correct horse' > /root/pass; cd /root
         clock '2035-05-31 12:00:00'
         lifeboat setup /home/alice --repo /backup/repo --tell nobody --new-passphrase-file pass --yes",
     );
     let timers = old.succeed("systemctl list-timers --all --no-legend 'lifeboat-*'");
     assert_eq!(timers.lines().count(), 4, "{timers}");
-    // Only the nights of this test are to run something.
-    old.succeed("systemctl stop 'lifeboat-*.timer'");
+    old.succeed(
+        "set -e; systemctl disable --now lifeboat-backup-files.timer
+        clock '2035-05-31 13:00:00'
+        lifeboat schedule list | grep inactive
+        lifeboat setup --yes; systemctl is-active lifeboat-backup-files.timer",
+    );
     let live = || {
         old.succeed(
             "date +%N >> /home/alice/diary; head -c 200000 /dev/urandom > /home/alice/photo-$(date +%N)",
@@ -179,4 +186,16 @@ fn a_machine_is_set_up_lives_through_bad_nights_and_begins_again_from_its_kit() 
         cd /shared; stat -c '/home/%n %y %a %u' alice/* | diff - /root/a",
     );
     assert!(rescued.contains("lifeboat-kit/lifeboat"), "{rescued}");
+
+    // It backs itself up again: from an odd path, without its cache, into a directory of another user.
+    new.succeed(
+        "set -e; cd /root; mkdir \"/opt/it's\"; cp lifeboat-kit/lifeboat /opt/it?s/; chown -R 12345 /backup
+        /opt/it?s/lifeboat setup --yes --no-kit
+        systemctl stop 'lifeboat-*.timer'; rm -r lifeboat-kit .cache
+        systemctl start lifeboat-backup-files
+        echo 'sleep 9999 >/dev/null 2>&1 & echo $! > /run/server' > /opt/start
+        sed -i '/^sources/a hooks.after = [\"setsid -w sh /opt/start\"]' .config/lifeboat/lifeboat.toml
+        /opt/it?s/lifeboat schedule install; systemctl start lifeboat-backup-files
+        grep sleep /proc/$(cat /run/server)/cmdline",
+    );
 }

@@ -2,10 +2,12 @@
 
 use std::fs;
 
-use crate::plan_runs::{has_script, on_a_terminal};
+use crate::notify::Hook;
+use crate::plan_runs::{can_confine, has_script, on_a_terminal};
 use crate::program::{Run, Sandbox};
+use crate::schedule::without_scheduler;
 use crate::trees::tree;
-use crate::world::make_sample;
+use crate::world::{files_below, make_sample};
 
 /// A machine with some data and the passphrase of its kit.
 fn machine() -> Sandbox {
@@ -27,6 +29,7 @@ fn options_alone_set_a_machine_up_and_the_next_run_changes_nothing() {
     let run = set_up(&machine, "repo");
     assert_eq!(run.status, Some(0), "{run:?}");
     assert!(run.stderr.contains("restored and compared with the source: all the same"), "{run:?}");
+    assert!(!(run.stdout + &run.stderr).contains("Next: lifeboat backup"));
     let run = machine.run(&["kit", "test", "--passphrase-file", "kit.pass"]);
     assert_eq!(run.status, Some(0), "{run:?}");
 
@@ -40,7 +43,9 @@ fn options_alone_set_a_machine_up_and_the_next_run_changes_nothing() {
     let again = machine.run(&["setup"]);
     assert_eq!(again.status, Some(0), "{again:?}");
     assert!(again.stderr.contains("nothing is missing, nothing was changed"), "{again:?}");
-    let refused = set_up(&machine, "repo");
+    let same = set_up(&machine, "repo");
+    assert!(same.status == Some(0) && same.stderr.contains("nothing is missing"), "{same:?}");
+    let refused = set_up(&machine, "elsewhere");
     assert_eq!(refused.status, Some(2), "{refused:?}");
     assert!(refused.stderr.contains("already exists, and is not changed"), "{refused:?}");
     assert_eq!(before, own(&machine));
@@ -86,7 +91,7 @@ fn what_no_option_says_is_asked_once_and_nothing_is_written_without_consent() {
     let before = tree(machine.home.path());
     let words = ["setup", "--repo", "repo", "--no-kit"];
     let run = on_a_terminal(&machine.command(&words), "]", &["data", "nobody", "never", "n"]);
-    assert_eq!(run.status, Some(0), "{run:?}");
+    assert_eq!(run.status, Some(1), "{run:?}");
     for question in ["What to back up", "Who is notified", "When [", "Go ahead?"] {
         assert_eq!(run.stdout.matches(question).count(), 1, "{question}: {run:?}");
     }
@@ -128,4 +133,122 @@ fn a_configuration_that_somebody_wrote_gets_its_key_and_repository_and_stays_as_
     fs::rename(machine.path("repo"), machine.path("unmounted")).unwrap();
     let run = machine.run(&words);
     assert!(run.status != Some(0) && !machine.path("repo").exists(), "{run:?}");
+}
+
+/// Runs a command line, which must end with `status`; returns all that it printed.
+fn said(machine: &Sandbox, line: &str, status: i32) -> String {
+    let run = machine.run(&line.split(' ').collect::<Vec<_>>());
+    assert_eq!(run.status, Some(status), "{line}: {run:?}");
+    run.stdout + &run.stderr
+}
+
+#[test]
+fn a_wrong_path_is_asked_for_again_and_paths_may_have_spaces_and_a_tilde() {
+    if !has_script() {
+        return;
+    }
+    let machine = machine();
+    fs::create_dir(machine.path("my files")).unwrap();
+    let command = machine.command(&["setup", "--tell", "nobody", "--schedule", "mon,thu 03:00"]);
+    let run = on_a_terminal(&command, "What to back up", &["nowhere\ndata 'my files'\n~/repo\nn"]);
+    for part in ["/my files\"]", &format!("url = {:?}", machine.path("repo")), "rpo = \"98h\""] {
+        assert!(run.stdout.contains(part), "{part}: {run:?}");
+    }
+}
+
+#[test]
+fn an_interrupted_init_is_repeated_but_a_repository_that_lost_its_config_is_not_replaced() {
+    let machine = machine();
+    let line = "setup data --repo repo --schedule never --no-kit --yes";
+    said(&machine, line, 0);
+    for file in ["repo/config", "repo/keys/config.spare", ".config/lifeboat/lifeboat.toml"] {
+        fs::remove_file(machine.path(file)).unwrap();
+    }
+    fs::remove_dir_all(machine.path(".local")).unwrap();
+    said(&machine, line, 4);
+    for entry in fs::read_dir(machine.path("repo")).unwrap().flatten().filter(|one| one.file_name() != "keys")
+    {
+        fs::remove_dir_all(entry.path()).unwrap();
+    }
+    said(&machine, line, 0);
+    said(&machine, "check", 0);
+}
+
+#[test]
+fn the_operator_gets_a_test_message_and_hears_of_checks_and_prunes() {
+    let (machine, hook) = (machine(), Hook::start());
+    let line = format!("setup data --repo repo --tell {} --schedule never --no-kit --yes", hook.url());
+    hook.say(404);
+    assert!(said(&machine, &line, 1).contains("cannot send a test message"));
+    hook.say(200);
+    said(&machine, &line, 0);
+    said(&machine, &line, 0);
+    assert_eq!(hook.seen().len(), 1);
+    files_below(&machine.path("repo/packs")).iter().for_each(|pack| fs::remove_file(pack).unwrap());
+    said(&machine, "check", 4);
+    assert!(said(&machine, "status", 4).contains("Damage was found."));
+    fs::remove_dir_all(machine.path("repo")).unwrap();
+    said(&machine, "forget --prune files", 10);
+    let subjects = hook.subjects().join("\n");
+    assert!(subjects.contains("damage") && subjects.contains("prune of main failed"), "{subjects}");
+}
+
+#[test]
+fn the_kit_is_made_again_if_its_key_is_gone_or_another_is_asked_for() {
+    let machine = machine();
+    said(&machine, "setup data --repo repo --schedule never --kit a.tar --key-inside --yes", 0);
+    said(&machine, "key remove kit", 0);
+    assert!(said(&machine, "setup --key-inside --yes", 0).contains("make the kit"));
+    assert!(said(&machine, "setup --shares 2/3 --yes", 0).contains("lifeboat key remove restorer-kit-"));
+    assert!(said(&machine, "setup --shares 2/3 --yes", 0).contains("nothing is missing"));
+    said(&machine, "setup --shares 2/3 --kit b.tar --yes", 0);
+    assert!(machine.path("b.tar").exists());
+}
+
+#[test]
+fn a_recovered_machine_gets_a_key_of_its_own() {
+    for key in ["--new-passphrase-file", "--passphrase-file"] {
+        let machine = machine();
+        fs::copy(machine.path("kit.pass"), machine.path("own")).unwrap();
+        said(&machine, &format!("setup data --repo repo --schedule never --kit kit.tar {key} own --yes"), 0);
+        let lose = || {
+            let _ = fs::remove_file(machine.path("own"));
+            [".config", ".local"].iter().for_each(|dir| fs::remove_dir_all(machine.path(dir)).unwrap());
+        };
+        lose();
+        assert!(said(&machine, "bootstrap repo --passphrase-file kit.pass", 0).contains("lifeboat setup"));
+        said(&machine, "setup --yes --no-kit --passphrase-file kit.pass", 0);
+        lose();
+        tar::Archive::new(fs::File::open(machine.path("kit.tar")).unwrap()).unpack(machine.path("")).unwrap();
+        said(&machine, "kit open --passphrase-file kit.pass", 0);
+        said(&machine, "setup --yes --no-kit", 0);
+        fs::remove_dir_all(machine.path("lifeboat-kit")).unwrap();
+        said(&machine, "backup files", 0);
+    }
+}
+
+#[test]
+fn a_user_without_systemd_gets_a_kit_and_finishes_with_a_crontab() {
+    if !can_confine() {
+        return;
+    }
+    let script = "mkdir bin; printf '#!/bin/sh\\ncat lines' > bin/crontab; chmod +x bin/crontab
+        cp $0 bin/; chown -R 12345 data; chown 12345 .
+        user='setpriv --reuid 12345 --regid 12345 --clear-groups lifeboat'
+        setup=\"$user setup data --repo repo --kit kit.tar --key-inside --yes\"
+        if $setup; then exit 1; fi; test -f kit.tar
+        $setup --schedule never
+        $user schedule print --with cron > lines; $setup";
+    let run = without_scheduler(&machine(), script);
+    assert_eq!(run.status, Some(0), "{run:?}");
+}
+
+#[test]
+fn a_mail_address_gives_a_valid_configuration_whose_server_is_tried() {
+    let machine = machine();
+    let tell = "--tell anna@example.com --mail-server 127.0.0.1:1";
+    let line = format!("setup data --repo repo {tell} --schedule never --no-kit --yes");
+    for _ in 0..2 {
+        assert!(said(&machine, &line, 1).contains("cannot send a test message"));
+    }
 }

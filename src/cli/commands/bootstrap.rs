@@ -118,7 +118,8 @@ pub fn bring_back(args: &Args, kit: Option<&Path>, context: &Context) -> Command
         text.push_str(&list("Type next:", &document.next));
         if !document.next.is_empty() {
             text.push_str(
-                "\nIt shows what comes back first. With `--target /` this machine becomes the lost one.\n",
+                "\nIt shows what comes back first. With `--target /` this machine becomes the lost one.\n\
+                 After that, `lifeboat setup` gives it a key and a schedule for its own backups.\n",
             );
         }
         text.push_str(&list(

@@ -6,6 +6,8 @@
 
 mod answers;
 mod compare;
+mod key;
+mod kit;
 mod steps;
 
 use std::ffi::OsString;
@@ -19,13 +21,13 @@ use crate::cli::asking::answer;
 use crate::cli::choosing::own_host;
 use crate::cli::commands::bootstrap::destination;
 use crate::cli::commands::kit::KeyArgs;
-use crate::cli::commands::setup::answers::Answers;
+use crate::cli::commands::setup::answers::{Answers, NEVER, refuse_changes};
 use crate::cli::commands::setup::steps::{Step, Work, missing};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::global::GlobalArgs;
 use crate::cli::opening;
-use crate::cli::secrets::ask_new;
+use crate::cli::secrets::{OtherKeys, ask_new};
 use crate::repo::session::Session;
 use crate::sys::clock::SystemClock;
 use crate::text::escape;
@@ -35,6 +37,9 @@ use crate::text::escape;
 /// Asks for everything that is not given as an option, shows what it will do, and writes nothing before you
 /// agree. If the machine already has a configuration, it only adds what is still missing. After a failure,
 /// run it again: it continues there.
+///
+/// On a machine that was recovered, it replaces the lost key and resumes the backups. It asks for a
+/// passphrase of the repository then, unless the kit is still unpacked or an option gives a key.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat setup": "Ask what to back up, where to, and who is notified; then do the rest.",
@@ -79,12 +84,11 @@ pub struct Args {
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let path = destination(context)?;
     let configured = || at(&path, context);
-    let answers = match path.exists() {
-        true => {
-            refuse_changes(args, &path)?;
-            None
-        }
-        false => Some(Answers::ask(args, &path, &configured())?),
+    let answers = if path.exists() {
+        refuse_changes(args, &path, &configured())?;
+        None
+    } else {
+        Some(Answers::ask(args, &path, &configured())?)
     };
     let steps = missing(args, answers.as_ref(), &configured())?;
     let mut is_whole = true;
@@ -94,10 +98,15 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     } else if is_agreed(args, answers.as_ref(), &steps, context)? {
         let passphrase = kit_passphrase(args, &steps)?;
         is_whole = work_through(&steps, passphrase.as_ref(), &configured)?;
-        context.output.note("\nThis machine is set up. `lifeboat status` shows its state.");
+        let option = format!(" --config {}", escape::shell(&path.to_string_lossy()));
+        let option = if context.global.config.is_some() { option.as_str() } else { "" };
+        let how = if is_whole { "set up" } else { "set up, except for what is reported above" };
+        context.output.note(&format!("\nThis machine is {how}. `lifeboat status{option}` shows its state."));
     } else {
-        context.output.note("nothing was changed");
-        return Ok(Outcome::Done);
+        return Err(Failure::new(ErrorKind::Failed, "not confirmed; nothing was changed"));
+    }
+    if args.schedule.as_deref() == Some(NEVER) {
+        context.output.note("No schedule was installed, as you asked.");
     }
     if context.output.json {
         let done: Vec<&str> = steps.iter().map(|step| step.what.as_str()).collect();
@@ -106,31 +115,27 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(if is_whole { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
 }
 
-/// Fails unless backups can be added to the configured repository.
+/// Fails unless backups can be added to the repositories of the jobs, with the configured keys.
 fn expect_writable(context: &Context) -> Result<(), Failure> {
-    let repository = opening::repository(context, None, Role::Writer)?;
     let host = own_host(context)?;
-    let begun = Session::begin(repository.client(), repository.keyring(), &host, SystemClock.now());
-    let begun = begun.map_err(|error| Failure::of(error.kind(), &error).context("no backup can be added"));
-    begun.map(Session::abandon)
+    let named = key::in_use(context.settings()?)
+        .map(|(name, _)| context.other_repository(name, &OtherKeys::default()));
+    let mut choices = named.collect::<Result<Vec<_>, Failure>>()?;
+    if choices.is_empty() {
+        choices.push(context.repository(None)?);
+    }
+    for choice in choices {
+        let repository = opening::chosen(context, &choice, context.local_paths()?, Role::Writer)?;
+        let begun = Session::begin(repository.client(), repository.keyring(), &host, SystemClock.now());
+        begun.map_err(|error| Failure::of(error.kind(), &error).context("no backup can be added"))?.abandon();
+    }
+    Ok(())
 }
 
 /// A copy of `context` with the configuration at `path`, read again; empty if there is none yet.
 fn at(path: &Path, context: &Context) -> Context {
     let config = Some(if path.exists() { path.to_owned() } else { "/dev/null".into() });
     Context::new(GlobalArgs { config, ..context.global.clone() }, context.environment.clone())
-}
-
-/// Refuses options that would change an existing configuration, instead of ignoring them.
-fn refuse_changes(args: &Args, path: &Path) -> Result<(), Failure> {
-    let asks = !args.sources.is_empty() || args.tell.is_some() || args.schedule.is_some();
-    match asks {
-        true => Err(Failure::usage(format!("{} already exists, and is not changed", escape::path(path)))
-            .hint(
-                "edit it, or run `lifeboat setup` without PATH, --tell and --schedule to add what is missing",
-            )),
-        false => Ok(()),
-    }
 }
 
 /// Shows the planned steps, and asks for consent.
@@ -176,15 +181,26 @@ fn work_through(
     passphrase: Option<&SecretText>,
     configured: &dyn Fn() -> Context,
 ) -> Result<bool, Failure> {
-    let mut is_whole = true;
-    for (index, step) in steps.iter().enumerate() {
-        is_whole &= step.run(passphrase, &configured()).map_err(|failure| {
-            let done: Vec<&str> = steps[..index].iter().map(|step| step.what.as_str()).collect();
-            let done = if done.is_empty() { "nothing yet".to_owned() } else { done.join("; ") };
-            failure.context(format!("cannot {}", step.what)).hint(format!(
-                "done: {done}\nfix the cause and run `lifeboat setup` again: it continues here"
-            ))
-        })?;
+    let (mut is_whole, mut done, mut failures) = (true, Vec::new(), Vec::new());
+    for step in steps {
+        let context = configured();
+        match step.run(passphrase, &context) {
+            Ok(is_complete) => {
+                is_whole &= is_complete;
+                done.push(step.what.as_str());
+            }
+            Err(failure) => {
+                failures.push(failure.context(format!("cannot {}", step.what)));
+                // No later step depends on these.
+                if !matches!(step.work, Work::Schedule | Work::Message) || context.interrupt_flag().is_set() {
+                    break;
+                }
+            }
+        }
     }
-    Ok(is_whole)
+    let Some(failure) = failures.into_iter().reduce(|first, next| first.and(&next)) else {
+        return Ok(is_whole);
+    };
+    let done = if done.is_empty() { "nothing yet".to_owned() } else { done.join("; ") };
+    Err(failure.also_hint(&format!("done: {done}\nfix the cause and run this again: it continues here")))
 }

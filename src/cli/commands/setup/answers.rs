@@ -7,6 +7,7 @@ use crate::cli::asking::answer;
 use crate::cli::commands::setup::Args;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
+use crate::cli::secrets::TRIES;
 use crate::schedule::calendar::Calendar;
 use crate::store::check_url;
 use crate::sys::file::absolute;
@@ -15,7 +16,11 @@ use crate::text::escape;
 /// Directories of a server whose contents no package manager can restore.
 const USUAL_SOURCES: [&str; 4] = ["/etc", "/home", "/root", "/srv"];
 const USUAL_SCHEDULE: &str = "daily 02:17";
-const NEVER: &str = "never";
+pub const NEVER: &str = "never";
+/// The start of a configuration that `setup` has written.
+pub const MARK: &str = "# Made by `lifeboat setup`";
+/// The file beside the configuration with the URL of the webhook.
+const HOOK_FILE: &str = "lifeboat.hook";
 /// Webhooks of known services; any other URL is a generic one.
 const HOOKS: [(&str, &str); 4] = [
     ("https://hooks.slack.com/", "slack"),
@@ -31,8 +36,52 @@ enum Told {
     Hook(String),
 }
 
+impl Told {
+    fn parse(text: &str) -> Result<Self, Failure> {
+        match text {
+            "nobody" => Ok(Told::Nobody),
+            _ if text.starts_with("https://") || text.starts_with("http://") => Ok(Told::Hook(text.into())),
+            _ if text.contains('@') => Ok(Told::Mail { address: text.into(), server: String::new() }),
+            _ => Err(Failure::usage(format!("{text} is neither a mail address nor a URL nor `nobody`"))),
+        }
+    }
+}
+
+/// The person at the terminal.
+struct Person<'a> {
+    is_absent: bool,
+    context: &'a Context,
+}
+
+impl Person<'_> {
+    /// Parses the `given` option, or else asks until the answer is valid.
+    fn ask<T>(
+        &self,
+        given: Option<&str>,
+        question: &str,
+        usual: &str,
+        parse: impl Fn(&str) -> Result<T, Failure>,
+    ) -> Result<T, Failure> {
+        if let Some(text) = given.or(self.is_absent.then_some(usual)) {
+            return parse(text);
+        }
+        let prompt =
+            if usual.is_empty() { format!("{question}: ") } else { format!("{question} [{usual}]: ") };
+        let mut tries = 1..TRIES;
+        loop {
+            let typed = answer(&prompt, "`lifeboat setup --help` has an option for each answer")?;
+            match parse(if typed.is_empty() { usual } else { &typed }) {
+                Err(failure) if tries.next().is_some() => {
+                    self.context.output.warn(&escape::lines(failure.message()))
+                }
+                parsed => return parsed,
+            }
+        }
+    }
+}
+
 /// The file that opens the repository on this machine.
-#[derive(Clone)]
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub enum OwnKey {
     Identity(PathBuf),
     Passphrase(PathBuf),
@@ -59,63 +108,30 @@ pub struct Answers {
 impl Answers {
     /// Asks for everything that is not given as an option; with --yes, uses the defaults.
     pub fn ask(args: &Args, path: &Path, context: &Context) -> Result<Self, Failure> {
-        let ask = |question: &str, usual: &str| match (args.yes, usual) {
-            (true, "") => Err(Failure::usage("--yes needs --repo, which says where to back up to")),
-            (true, usual) => Ok(usual.to_owned()),
-            (false, usual) => {
-                let shown = if usual.is_empty() { String::new() } else { format!(" [{usual}]") };
-                let typed = answer(
-                    &format!("{question}{shown}: "),
-                    "`lifeboat setup --help` has an option for each answer",
-                )?;
-                Ok(if typed.is_empty() { usual.to_owned() } else { typed })
-            }
+        let person = Person { is_absent: args.yes, context };
+        let sources = if args.sources.is_empty() {
+            person.ask(None, "What to back up", &usual_sources(context), |typed| {
+                let (whole, parts) = (checked(&[typed.into()], context), paths(typed));
+                if whole.is_ok() || parts.is_empty() { whole } else { checked(&parts, context) }
+            })?
+        } else {
+            checked(&args.sources, context)?
         };
-        let sources = match args.sources.is_empty() {
-            false => args.sources.clone(),
-            true => {
-                let typed = ask("What to back up", &usual_sources(context))?;
-                typed.split_whitespace().map(PathBuf::from).collect()
-            }
-        };
-        let sources = checked(&sources, context)?;
-        let url = match context.repository(None) {
-            Ok(choice) => choice.url,
-            Err(_) => ask("Where to: a directory on another disk, or s3://BUCKET/PREFIX", "")?,
-        };
-        let url = match check_url(&url)? {
-            Some(directory) => {
-                let path = absolute(directory);
-                path.to_string_lossy().into_owned()
-            }
-            None => url,
-        };
-        let told = match &args.tell {
-            Some(told) => told.clone(),
-            None => ask(
-                "Who is notified of failures: a mail address, the URL of a web hook, or nobody",
-                "nobody",
-            )?,
-        };
-        let told = match told.as_str() {
-            "nobody" => Told::Nobody,
-            hook if hook.starts_with("https://") || hook.starts_with("http://") => Told::Hook(told),
-            address if address.contains('@') => {
-                let server = args.mail_server.clone();
-                let server =
-                    server.map_or_else(|| ask("The mail server, as HOST:PORT", "localhost:25"), Ok)?;
-                Told::Mail { address: told, server }
-            }
-            _ => {
-                return Err(Failure::usage(format!(
-                    "{told} is neither a mail address nor a URL nor `nobody`"
-                )));
-            }
-        };
-        let schedule = args.schedule.clone().map_or_else(|| ask("When", USUAL_SCHEDULE), Ok)?;
-        if schedule != NEVER {
-            Calendar::parse(&schedule).map_err(Failure::usage)?;
+        let url = context.repository(None).ok().map(|choice| choice.url);
+        let question = "Where to: a directory on another disk, or s3://BUCKET/PREFIX";
+        let url = person.ask(url.as_deref(), question, "", |typed| address(typed, context))?;
+        let question = "Who is notified of failures: a mail address, the URL of a web hook, or nobody";
+        let mut told = person.ask(args.tell.as_deref(), question, "nobody", Told::parse)?;
+        if let Told::Mail { server, .. } = &mut told {
+            let (given, question) = (args.mail_server.as_deref(), "The mail server, as HOST:PORT");
+            *server = person.ask(given, question, "localhost:25", |typed| Ok(typed.to_owned()))?;
         }
+        let schedule = person.ask(args.schedule.as_deref(), "When", USUAL_SCHEDULE, |typed| {
+            if typed != NEVER {
+                Calendar::parse(typed).map_err(Failure::usage)?;
+            }
+            Ok(typed.to_owned())
+        })?;
         let global = &context.global;
         let key = match (global.identity.first(), &global.passphrase_file) {
             (Some(file), _) => OwnKey::Identity(absolute(file.clone())),
@@ -125,6 +141,10 @@ impl Answers {
         Ok(Self { path: path.to_owned(), url, key, sources, told, schedule })
     }
 
+    pub fn tells_somebody(&self) -> bool {
+        !matches!(self.told, Told::Nobody)
+    }
+
     pub fn is_scheduled(&self) -> bool {
         self.schedule != NEVER
     }
@@ -132,7 +152,7 @@ impl Answers {
     /// The file with the webhook's URL, which is a secret and does not belong in the configuration.
     pub fn hook(&self) -> Option<(PathBuf, String)> {
         match &self.told {
-            Told::Hook(url) => Some((self.path.with_file_name("lifeboat.hook"), url.clone())),
+            Told::Hook(url) => Some((self.path.with_file_name(HOOK_FILE), url.clone())),
             _ => None,
         }
     }
@@ -142,7 +162,7 @@ impl Answers {
         let path = |path: &PathBuf| quoted(&path.to_string_lossy());
         let sources: Vec<String> = self.sources.iter().map(path).collect();
         let mut text = format!(
-            "# Made by `lifeboat setup`; `lifeboat man lifeboat.toml` explains every key.\n\
+            "{MARK}; `lifeboat man lifeboat.toml` explains every key.\n\
              [repository.main]\nurl = {}\n{} = {}\n\n[job.files]\nsources = [{}]\n\
              retention = {{ keep_daily = 14, keep_weekly = 8, keep_monthly = 12 }}\n",
             quoted(&self.url),
@@ -165,7 +185,7 @@ impl Answers {
                 let (address, server) = (quoted(address), quoted(server));
                 format!(
                     "type = \"email\"\nserver = {server}\nfrom = {address}\n{tls}\n[contact.operator]\n\
-                     email = {address}\nchannels = [\"operator\"]\n"
+                     email = {address}\nchannels = [\"mail\"]\n"
                 )
             }
             Told::Hook(url) => {
@@ -173,19 +193,80 @@ impl Answers {
                     HOOKS.iter().find(|(start, _)| url.starts_with(start)).map_or("", |(_, kind)| kind);
                 let file =
                     self.hook().map(|(file, _)| format!("file:{}", file.display())).unwrap_or_default();
-                format!("type = \"{kind}\"\nurl = {}\n", quoted(&file))
+                let channel = format!("type = \"{kind}\"\nurl = {}\n", quoted(&file));
+                if kind == "healthchecks" {
+                    // Only backups send a sign of life: a check that succeeds must not stand in for one.
+                    text.push_str("notify = { to = [\"heartbeat\"] }\n");
+                    format!("{channel}every = false\n\n[channel.heartbeat]\n{channel}")
+                } else {
+                    channel
+                }
             }
         };
-        if !channel.is_empty() {
-            text.push_str("notify = { to = [\"operator\"], on = [\"failed\", \"partial\", \"missed\"] }\n");
-        }
-        let rpo = if self.schedule.starts_with("daily") { "rpo = \"26h\"\n" } else { "" };
+        let hours = Calendar::parse(&self.schedule).map(|calendar| calendar.overdue_hours());
+        let rpo = hours.map(|hours| format!("rpo = \"{hours}h\"\n")).unwrap_or_default();
         let _ = write!(text, "\n[objectives]\n{rpo}check_every = \"7d\"\ndrill_every = \"90d\"\n");
         if !channel.is_empty() {
-            let _ = write!(text, "\n[channel.operator]\n{channel}");
+            // A contact and its channel cannot share a name.
+            let name = if matches!(self.told, Told::Mail { .. }) { "mail" } else { "operator" };
+            let _ = write!(text, "\n[[notify.rule]]\nto = [\"operator\"]\n\n[channel.{name}]\n{channel}");
         }
         text
     }
+}
+
+/// Refuses options that differ from the existing configuration at `path`, instead of ignoring them.
+pub fn refuse_changes(args: &Args, path: &Path, context: &Context) -> Result<(), Failure> {
+    let settings = context.settings()?;
+    let jobs = || settings.job.values();
+    let sources = checked(&args.sources, context)?;
+    let has_repository = |url: &String| {
+        let is_at =
+            |url: String| settings.repository.values().any(|one| Path::new(&one.url) == Path::new(&url));
+        settings.repository.contains_key(url) || address(url, context).is_ok_and(is_at)
+    };
+    let tells = |whom: &String| {
+        whom == "nobody" && settings.channel.is_empty()
+            || settings.contact.values().any(|contact| contact.email.as_ref() == Some(whom))
+            || std::fs::read_to_string(path.with_file_name(HOOK_FILE)).is_ok_and(|url| url.trim() == whom)
+    };
+    let has_server = |server: &String| std::fs::read_to_string(path).is_ok_and(|text| text.contains(server));
+    let runs = |when: &String| when == NEVER || jobs().any(|job| job.schedule.as_ref() == Some(when));
+    let options = [
+        ("PATH", sources.iter().all(|source| jobs().any(|job| job.sources.contains(source)))),
+        ("--repo", context.global.repo.as_ref().is_none_or(has_repository)),
+        ("--tell", args.tell.as_ref().is_none_or(tells)),
+        ("--mail-server", args.mail_server.as_ref().is_none_or(has_server)),
+        ("--schedule", args.schedule.as_ref().is_none_or(runs)),
+    ];
+    let Some((option, _)) = options.iter().find(|(_, is_same)| !is_same) else { return Ok(()) };
+    Err(Failure::usage(format!("{} already exists, and is not changed", escape::path(path)))
+        .hint(format!("{option} differs from it: edit the file, or leave out {option}")))
+}
+
+/// Splits a line at spaces, except between quotes and after a backslash.
+fn paths(line: &str) -> Vec<PathBuf> {
+    let (mut words, mut word, mut quote) = (Vec::new(), String::new(), None);
+    let mut letters = line.chars();
+    while let Some(letter) = letters.next() {
+        match (letter, quote) {
+            ('\\', None) => word.extend(letters.next()),
+            ('"' | '\'', None) => quote = Some(letter),
+            (' ' | '\t', None) => words.push(std::mem::take(&mut word)),
+            _ if quote == Some(letter) => quote = None,
+            _ => word.push(letter),
+        }
+    }
+    words.into_iter().chain([word]).filter(|word| !word.is_empty()).map(PathBuf::from).collect()
+}
+
+/// The address of a repository, with a directory as an absolute path.
+fn address(typed: &str, context: &Context) -> Result<String, Failure> {
+    if typed.is_empty() {
+        return Err(Failure::usage("a place to back up to is needed").hint("name it with --repo"));
+    }
+    let url = context.expand_home(typed.to_owned());
+    Ok(check_url(&url)?.map_or(url, |directory| absolute(directory).to_string_lossy().into_owned()))
 }
 
 fn usual_sources(context: &Context) -> String {
@@ -211,6 +292,6 @@ fn checked(sources: &[PathBuf], context: &Context) -> Result<Vec<PathBuf>, Failu
 }
 
 /// Quotes a text for TOML, whose escapes include those of JSON.
-fn quoted(text: &str) -> String {
+pub fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }

@@ -35,15 +35,19 @@ pub fn is_done(state: &Path) -> bool {
 pub fn compare(context: &Context) -> Result<(), Failure> {
     let state = context.state_dir()?;
     let mut same = 0;
-    for name in context.settings()?.job.keys() {
-        let files = some_files(name, context)?;
+    let settings = context.settings()?;
+    for (name, job) in &settings.job {
+        let repository = settings.repository_of(job).unwrap_or_default();
+        let files = some_files(name, repository, context)?;
         let backup = Records::open(&state).load("backup", name).and_then(|record| record.done);
         let began = backup.map_or(0, |backup| backup.began.seconds);
         let scratch = Scratch::create(None, "setup", context)?;
         if files.is_empty() {
             continue;
         }
-        let mut words = ["restore", "latest", "--job", name, "--target"].map(OsString::from).to_vec();
+        let mut words = ["restore", "latest", "--job", name, "--repo", repository, "--target"]
+            .map(OsString::from)
+            .to_vec();
         words.push(scratch.path.clone().into());
         words.extend(files.iter().flat_map(|file| ["--include".into(), pattern(file).into()]));
         done(call(words, Input::Nothing, false, context)?, "restore")?;
@@ -69,7 +73,7 @@ pub fn compare(context: &Context) -> Result<(), Failure> {
     Ok(atomic_write(&mark(&state), b"")?)
 }
 
-fn done(finished: Finished, verb: &str) -> Result<Finished, Failure> {
+pub fn done(finished: Finished, verb: &str) -> Result<Finished, Failure> {
     match finished.is_success() {
         true => Ok(finished),
         false => Err(Failure::new(ErrorKind::Failed, format!("lifeboat {verb} {}", finished.describe()))),
@@ -77,8 +81,10 @@ fn done(finished: Finished, verb: &str) -> Result<Finished, Failure> {
 }
 
 /// Some files of the newest backup of `job`, evenly spread over the first part of its listing.
-fn some_files(job: &str, context: &Context) -> Result<Vec<String>, Failure> {
-    let words = ["ls", "latest", "--job", job, "--recursive", "--json"].map(Into::into).to_vec();
+fn some_files(job: &str, repository: &str, context: &Context) -> Result<Vec<String>, Failure> {
+    let words = ["ls", "latest", "--job", job, "--repo", repository, "--recursive", "--json"]
+        .map(Into::into)
+        .to_vec();
     let listed = done(call(words, Input::Nothing, false, context)?, "ls")?.text();
     let path = |line: &str| {
         // The last line may be incomplete.

@@ -3,26 +3,27 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use serde_json::Value;
-
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
-use crate::cli::commands::setup::answers::{Answers, OwnKey};
-use crate::cli::commands::setup::{Args, compare};
+use crate::cli::commands::schedule;
+use crate::cli::commands::setup::answers::{Answers, MARK, NEVER, OwnKey};
+use crate::cli::commands::setup::{Args, compare, key, kit};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::cli::kits::Note;
 use crate::cli::opening;
 use crate::cli::secrets::OtherKeys;
 use crate::cli::settings::repository::RepositorySettings;
 use crate::crypto::x25519::Identity;
 use crate::health::record::Records;
+use crate::repo::config::ConfigError;
 use crate::sys::child::Ending;
 use crate::sys::command::{Finished, Input, Invocation};
 use crate::sys::error::SysError;
-use crate::sys::file::{create_private, create_private_dir, read_bounded};
+use crate::sys::file::{atomic_write, create_private, create_private_dir, read_bounded};
 use crate::text::escape;
 
+/// The file in the state directory which says that a test message has arrived.
+const FIRST_MESSAGE: &str = "first-message";
 const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 /// Exit statuses of a backup that is usable but incomplete.
 const IN_PART: [i32; 2] = [3, 6];
@@ -48,6 +49,11 @@ pub enum Work {
     Key(PathBuf),
     /// Makes the repository at this address, for this key, or else that of the configuration.
     Repository(String, Option<OwnKey>),
+    /// Replaces a lost key of these repositories.
+    NewKey(OwnKey, Vec<String>),
+    Schedule,
+    /// Sends a test message.
+    Message,
     Files(Vec<(PathBuf, String)>),
     Command(Vec<OsString>),
     /// Like `Command`, with the kit's passphrase as input.
@@ -67,17 +73,21 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
         None => {
             // What was in use and is gone was lost, or its disk is not mounted: a new one would hide that.
             let is_first = settings.job.keys().all(|job| is_new(&job));
-            let of = |(name, repository): (&String, &RepositorySettings)| match is_first {
-                true => configured(name, repository, context),
-                false => Ok(Vec::new()),
-            };
-            settings.repository.iter().map(of).collect::<Result<Vec<_>, Failure>>()?.concat()
+            let (mut steps, mut new) = (Vec::new(), Vec::new());
+            for (name, repository) in settings.repository.iter().filter(|_| is_first) {
+                let needed = configured(name, repository, context)?;
+                new.extend((!needed.is_empty()).then_some(name));
+                steps.extend(needed);
+            }
+            [key::missing(&new, context)?, steps].concat()
         }
     };
+    let kit = kit::missing(args, answers, context)?;
     let mut add = |what: String, work: Work| steps.push(Step { what, work });
     if let Some(answers) = answers {
-        let files = vec![(answers.path.clone(), answers.configuration())];
-        let files = files.into_iter().chain(answers.hook()).collect();
+        // The configuration comes last: the next run takes it as a sign that this step is done.
+        let files =
+            answers.hook().into_iter().chain([(answers.path.clone(), answers.configuration())]).collect();
         add(format!("write {}", escape::path(&answers.path)), Work::Files(files));
     }
     let planned = answers.map(|_| "files".to_owned());
@@ -89,26 +99,22 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     }
     let is_scheduled = match answers {
         Some(answers) => answers.is_scheduled(),
-        None => is_schedule_missing(context)?,
+        None => {
+            args.schedule.as_deref() != Some(NEVER)
+                && settings.job.values().any(|job| job.schedule.is_some())
+                && !schedule::is_installed(context)?
+        }
     };
     if is_scheduled {
-        let words = ["schedule", "install"].map(Into::into).to_vec();
-        add("schedule the backups".into(), Work::Command(words));
+        add("schedule the backups".into(), Work::Schedule);
     }
-    let has_kit = Note::read(context).is_some_and(|note| note.archive.exists());
-    if !args.no_kit && !has_kit {
-        let has_passphrase = match answers {
-            Some(answers) => matches!(answers.key, OwnKey::Passphrase(_)),
-            None => {
-                let choice = context.repository(None)?;
-                choice.identity_files.is_empty() && choice.passphrase.is_some()
-            }
-        };
-        add(
-            "make the kit from which an empty machine begins again".into(),
-            Work::Kit(kit_words(args, has_passphrase)),
-        );
+    let text = context.global.config.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
+    let has_operator = text.is_some_and(|text| text.starts_with(MARK))
+        && (settings.channel.contains_key("operator") || settings.contact.contains_key("operator"));
+    if answers.map_or(has_operator && !state.join(FIRST_MESSAGE).exists(), Answers::tells_somebody) {
+        add("send a test message".into(), Work::Message);
     }
+    steps.extend(kit);
     Ok(steps)
 }
 
@@ -148,42 +154,22 @@ fn foundation(url: &str, key: Option<&OwnKey>, context: &Context) -> Result<Vec<
 
 fn has_repository(url: &str, context: &Context) -> Result<bool, Failure> {
     let choice = context.other_repository(url, &OtherKeys::default())?;
-    let found = opening::in_use(context, &choice).and_then(|(_, config)| Ok(config.map(drop)?));
+    let found = opening::in_use(context, &choice).and_then(|(client, config)| {
+        let is_empty = |folder: &str| client.list(folder).is_ok_and(|objects| objects.is_empty());
+        match config {
+            // An interrupted `init` has left key slots and nothing else, and can be repeated.
+            Err(ConfigError::Missing { .. })
+                if ["snapshots/", "index/", "packs/"].into_iter().all(is_empty) =>
+            {
+                Ok(false)
+            }
+            config => Ok(config.map(|_| true)?),
+        }
+    });
     match found {
         Err(failure) if failure.kind() == ErrorKind::NoRepository => Ok(false),
-        found => found.map(|()| true),
+        found => found,
     }
-}
-
-/// Whether the configuration contains a schedule that is not installed, although it could be.
-fn is_schedule_missing(context: &Context) -> Result<bool, Failure> {
-    if context.settings()?.job.values().all(|job| job.schedule.is_none()) {
-        return Ok(false);
-    }
-    let listed =
-        call(["schedule", "list", "--json"].map(Into::into).to_vec(), Input::Nothing, false, context)?;
-    let document: Value = serde_json::from_slice(&listed.stdout).unwrap_or_default();
-    Ok(document["tasks"].as_array().into_iter().flatten().any(|task| task["installed"] != "yes"))
-}
-
-/// `has_passphrase`: a passphrase opens the repository, and the kit too unless a new one is given.
-fn kit_words(args: &Args, has_passphrase: bool) -> Vec<OsString> {
-    let new = &args.key.passphrase;
-    let has_new =
-        new.new_passphrase || new.new_passphrase_file.is_some() || new.new_passphrase_command.is_some();
-    let mut words: Vec<OsString> = ["kit", "create", "--print"].map(Into::into).to_vec();
-    if let Some(path) = &args.kit {
-        words.extend(["--output".into(), path.clone().into()]);
-    }
-    match (args.key.shares, args.key.key_inside) {
-        (Some(sharing), _) => {
-            words.extend(["--shares".into(), format!("{}/{}", sharing.needed, sharing.total).into()]);
-        }
-        (None, true) => words.push("--key-inside".into()),
-        (None, false) if has_passphrase && !has_new => {}
-        (None, false) => words.extend(["--new-passphrase-file", "/dev/stdin"].map(Into::into)),
-    }
-    words
 }
 
 impl Step {
@@ -203,12 +189,23 @@ impl Step {
                     Some(OwnKey::Passphrase(path)) => words.extend(["--passphrase-file".into(), path.into()]),
                     None => {}
                 }
-                return run(words, Input::Nothing, context);
+                init(words, context)?;
+            }
+            Work::NewKey(own, repositories) => key::replace(own, repositories, context)?,
+            Work::Schedule => {
+                let installed =
+                    run(["schedule", "install"].map(Into::into).to_vec(), Input::Nothing, context);
+                return installed.map_err(|failure| failure.hint("`--schedule never` leaves this step out"));
+            }
+            Work::Message => {
+                run(["notify", "test", "operator"].map(Into::into).to_vec(), Input::Nothing, context)
+                    .map_err(|failure| failure.hint("check the channel in the configuration"))?;
+                atomic_write(&context.state_dir()?.join(FIRST_MESSAGE), b"")?;
             }
             Work::Files(files) => {
                 for (path, text) in files {
                     path.parent().map_or(Ok(()), create_private_dir)?;
-                    create_private(path, text.as_bytes())?;
+                    atomic_write(path, text.as_bytes())?;
                 }
             }
             Work::Command(words) => return run(words.clone(), Input::Nothing, context),
@@ -223,21 +220,34 @@ impl Step {
 }
 
 /// The public key of the identity in `path`; that of an ssh key is in the file beside it.
-fn recipient(path: &Path) -> Result<String, Failure> {
+pub fn recipient(path: &Path) -> Result<String, Failure> {
     let text = read_bounded(path, IDENTITY_MAX_BYTES)?;
     let text = SecretText::new(String::from_utf8_lossy(&text).trim().to_owned());
     let beside = || format!("{}.pub", path.display());
     Ok(Identity::parse(&text).map_or_else(|_| beside(), |identity| identity.to_recipient().to_string()))
 }
 
-fn run(words: Vec<OsString>, input: Input<'_>, context: &Context) -> Result<bool, Failure> {
+/// Runs `init`, and shows what it says without its advice on the next command.
+fn init(words: Vec<OsString>, context: &Context) -> Result<(), Failure> {
+    announce(&words, context);
+    let finished = compare::done(call(words, Input::Nothing, false, context)?, "init")?;
+    let said = finished.text() + &finished.stderr_tail;
+    said.lines().filter(|line| !line.starts_with("Next: ")).for_each(|line| context.output.note(line));
+    Ok(())
+}
+
+fn announce(words: &[OsString], context: &Context) {
     let shown: Vec<String> = words.iter().map(escape::path).collect();
     context.output.note(&format!("\n$ lifeboat {}", shown.join(" ")));
+}
+
+fn run(words: Vec<OsString>, input: Input<'_>, context: &Context) -> Result<bool, Failure> {
+    announce(&words, context);
+    let verb = escape::path(&words[0]);
     let finished = call(words, input, !context.output.json, context)?;
     match finished.ending {
         Ending::Exited(status) if IN_PART.contains(&status) => Ok(false),
-        _ if finished.is_success() => Ok(true),
-        _ => Err(Failure::new(ErrorKind::Failed, format!("lifeboat {} {}", shown[0], finished.describe()))),
+        _ => compare::done(finished, &verb).map(|_| true),
     }
 }
 

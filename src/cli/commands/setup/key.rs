@@ -1,0 +1,126 @@
+//! Gives a recovered machine a key of its own, in place of the one that was lost with the old machine.
+//!
+//! The key's file is written after the repository has accepted it, so that an interrupted run is repeated.
+
+use std::collections::BTreeMap;
+use std::path::Path;
+
+use crate::base::role::Role;
+use crate::base::time::Clock as _;
+use crate::cli::choosing::own_host;
+use crate::cli::commands::bootstrap::destination;
+use crate::cli::commands::key::{read_recipients, slot_label};
+use crate::cli::commands::setup::answers::{OwnKey, quoted};
+use crate::cli::commands::setup::steps::{Step, Work, recipient};
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::cli::global::GlobalArgs;
+use crate::cli::secrets::PassphraseSource;
+use crate::cli::settings::model::Settings;
+use crate::cli::settings::repository::RepositorySettings;
+use crate::cli::{kits, opening};
+use crate::crypto::x25519::Identity;
+use crate::repo::certificate::ANY_HOST;
+use crate::repo::slots::{NewSlot, create_slot};
+use crate::runbook::library;
+use crate::sys::clock::SystemClock;
+use crate::sys::file::{atomic_write, create_private, create_private_dir};
+use crate::text::escape;
+
+/// The repositories that jobs are backed up to.
+pub fn in_use(settings: &Settings) -> impl Iterator<Item = (&String, &RepositorySettings)> {
+    settings.repository.iter().filter(move |(name, _)| {
+        settings.job.values().any(|job| settings.repository_of(job) == Some(name.as_str()))
+    })
+}
+
+/// A step for each lost key, except those of the `new` repositories that are yet to be made.
+pub fn missing(new: &[&String], context: &Context) -> Result<Vec<Step>, Failure> {
+    let mut lost: BTreeMap<OwnKey, Vec<String>> = BTreeMap::new();
+    for (name, repository) in in_use(context.settings()?) {
+        let needs_kit = kits::is_only_key(repository);
+        if new.contains(&name) || !(needs_kit || repository.has_lost_keys()) {
+            continue;
+        }
+        let key = match (repository.identity_file.first(), &repository.passphrase_file) {
+            (Some(file), _) => OwnKey::Identity(file.clone()),
+            (None, Some(file)) if !needs_kit => OwnKey::Passphrase(file.clone()),
+            (None, _) => OwnKey::Identity(destination(context)?.with_file_name("lifeboat.key")),
+        };
+        lost.entry(key).or_default().push(name.clone());
+    }
+    let step = |(key, names): (OwnKey, Vec<String>)| {
+        let action = match key {
+            OwnKey::Identity(_) => "make a new key with all rights for",
+            OwnKey::Passphrase(_) => "keep the passphrase of",
+        };
+        let what = format!("{action} {} in {}", names.join(", "), escape::path(key.path()));
+        Step { what, work: Work::NewKey(key, names) }
+    };
+    Ok(lost.into_iter().map(step).collect())
+}
+
+/// Opens the repositories `names` with whatever key is given or typed, and lets `key` open them from now on.
+pub fn replace(key: &OwnKey, names: &[String], context: &Context) -> Result<(), Failure> {
+    let of = |name: &String| {
+        let global = GlobalArgs { repo: Some(name.clone()), ..context.global.clone() };
+        Context::new(global, context.environment.clone())
+    };
+    let path = key.path();
+    path.parent().map_or(Ok(()), create_private_dir)?;
+    if let OwnKey::Passphrase(_) = key {
+        let mut choice = of(&names[0]).repository(None)?;
+        let source = choice.passphrase.clone().unwrap_or(PassphraseSource::Terminal);
+        let passphrase = opening::read_passphrase(&source, &choice)?;
+        choice.identity_files.clear();
+        choice.passphrase = Some(PassphraseSource::Text(passphrase.clone()));
+        opening::chosen(context, &choice, context.local_paths()?, Role::Writer)?;
+        return Ok(create_private(path, passphrase.expose().as_bytes())?);
+    }
+    let open = |name: &String| opening::changing(&of(name), None, Role::Restorer, "adding a key slot");
+    let repositories = names.iter().map(open).collect::<Result<Vec<_>, Failure>>()?;
+    let identity = (!path.exists()).then(Identity::generate);
+    let public =
+        identity.as_ref().map_or_else(|| recipient(path), |new| Ok(new.to_recipient().to_string()))?;
+    let label = slot_label(None, &own_host(context)?)?;
+    let slot = NewSlot {
+        role: Role::Restorer,
+        label: &label,
+        host: ANY_HOST,
+        group: None,
+        created: SystemClock.now(),
+    };
+    for recipient in read_recipients(&[public])? {
+        for one in &repositories {
+            let name = create_slot(one.client(), one.keyring(), &recipient, &slot, &opening::prompts())?;
+            context.output.note(&format!("\nadded the key {name}"));
+        }
+    }
+    if let Some(identity) = identity {
+        create_private(path, identity.to_secret_text().expose().as_bytes())?;
+    }
+    context.output.note("The lost key is still valid: see `lifeboat key list`, and `lifeboat key remove`.");
+    names.iter().try_for_each(|name| leave_kit(&context.settings()?.repository[name], path, context))
+}
+
+/// Takes the line that `kit open` has added out of the configuration, which names `identity` instead.
+fn leave_kit(repository: &RepositorySettings, identity: &Path, context: &Context) -> Result<(), Failure> {
+    let Some(file) = repository.passphrase_file.as_ref().filter(|file| kits::is_unpacked(file)) else {
+        return Ok(());
+    };
+    let path = destination(context)?;
+    let text = library::load(&path)?;
+    let old = format!("passphrase_file = {}", quoted(&file.to_string_lossy()));
+    let new = format!("identity_file = {}", quoted(&identity.to_string_lossy()));
+    let text = if !repository.identity_file.is_empty() {
+        text.replacen(&format!("\n{old}\n"), "\n", 1)
+    } else if text.contains(&old) {
+        text.replacen(&old, &new, 1)
+    } else {
+        return Err(Failure::usage("the configuration names the passphrase in the kit")
+            .hint(format!("replace its passphrase_file with {new}")));
+    };
+    atomic_write(&path, text.as_bytes())?;
+    context.output.note(&format!("{} is no longer needed: delete it.", escape::path(file)));
+    Ok(())
+}

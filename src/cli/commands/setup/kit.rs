@@ -1,0 +1,73 @@
+//! Decides whether a kit has to be made or renewed, and with which key.
+
+use std::ffi::OsString;
+
+use crate::cli::commands::setup::Args;
+use crate::cli::commands::setup::answers::{Answers, OwnKey};
+use crate::cli::commands::setup::steps::{Step, Work};
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::cli::kits::{self, Archive, Note};
+use crate::cli::opening;
+use crate::cli::secrets::OtherKeys;
+use crate::cli::settings::model::JobSettings;
+use crate::sys::file::absolute;
+
+/// The step that makes the kit, unless the last one is valid, up to date, and as the options ask.
+pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Result<Option<Step>, Failure> {
+    if args.no_kit {
+        return Ok(None);
+    }
+    let (key, new) = (&args.key, &args.key.passphrase);
+    let has_new =
+        new.new_passphrase || new.new_passphrase_file.is_some() || new.new_passphrase_command.is_some();
+    let last = if answers.is_none() { last(args, context) } else { None };
+    let mut words: Vec<OsString> = ["kit", "create"].map(Into::into).to_vec();
+    if let Some(path) = args.kit.as_ref().or(last.as_ref().map(|(note, _)| &note.archive)) {
+        words.extend(["--output".into(), path.into()]);
+    }
+    if let Some((note, archive)) = &last {
+        words.extend(["--repo".into(), (&note.repository).into()]);
+        let (sharing, is_inside) = (archive.manifest.sharing, archive.passphrase.is_some());
+        let asks = has_new || key.shares.is_some() || key.key_inside;
+        if !note.has_lost_key && (!asks || (key.shares, key.key_inside) == (sharing, is_inside)) {
+            if has_new {
+                context.output.note("the kit keeps its passphrase; `lifeboat kit create` can set another");
+            }
+            return Ok(note
+                .complaint(context)
+                .map(|_| Step { what: "renew the kit".into(), work: Work::Kit(words) }));
+        }
+    }
+    words.push("--print".into());
+    if let Some(sharing) = key.shares {
+        words.extend(["--shares".into(), format!("{}/{}", sharing.needed, sharing.total).into()]);
+    } else if key.key_inside {
+        words.push("--key-inside".into());
+    } else if has_new || !has_passphrase(answers, context)? {
+        words.extend(["--new-passphrase-file", "/dev/stdin"].map(Into::into));
+    }
+    let what = "make the kit from which an empty machine begins again".into();
+    Ok(Some(Step { what, work: Work::Kit(words) }))
+}
+
+/// The last kit of this machine, if it is still there and no other file is asked for.
+fn last(args: &Args, context: &Context) -> Option<(Note, Archive)> {
+    let choice = context.other_repository(&Note::read(context)?.repository, &OtherKeys::default()).ok()?;
+    if let Ok(client) = opening::store(context, &choice, false) {
+        kits::look_for_key(context, &client);
+    }
+    let note = Note::read(context)?;
+    let archive = Archive::read(&note.archive).ok()??;
+    args.kit.as_ref().is_none_or(|path| absolute(path) == note.archive).then_some((note, archive))
+}
+
+/// Whether this machine opens the repository with a passphrase, which can open the kit too.
+fn has_passphrase(answers: Option<&Answers>, context: &Context) -> Result<bool, Failure> {
+    if let Some(answers) = answers {
+        return Ok(matches!(answers.key, OwnKey::Passphrase(_)));
+    }
+    let (settings, any) = (context.settings()?, JobSettings::default());
+    let usual = settings.repository_of(&any).and_then(|name| settings.repository.get(name));
+    Ok(usual.is_some_and(|one| one.identity_file.is_empty() && one.names_key() && !kits::is_only_key(one)))
+}
