@@ -1297,7 +1297,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;replica;sync' {
-            [CompletionResult]::new('--from', '--from', [CompletionResultType]::ParameterName, 'Also copy objects that only this replica has, because the others have lost and not deleted them')
+            [CompletionResult]::new('--from', '--from', [CompletionResultType]::ParameterName, 'Also copy objects that only this replica has, if it is not known whether the others have lost them')
             [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]')
@@ -1628,7 +1628,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;kit;open' {
-            [CompletionResult]::new('--shares-file', '--shares-file', [CompletionResultType]::ParameterName, 'Read the shares from a file with one per line, instead of asking')
+            [CompletionResult]::new('--shares-file', '--shares-file', [CompletionResultType]::ParameterName, 'Read the shares from a file, instead of asking')
             [CompletionResult]::new('--host', '--host', [CompletionResultType]::ParameterName, 'The lost host, if it is not the one that made the kit')
             [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]')
@@ -1658,7 +1658,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;kit;test' {
-            [CompletionResult]::new('--shares-file', '--shares-file', [CompletionResultType]::ParameterName, 'Read the shares from a file with one per line, instead of asking')
+            [CompletionResult]::new('--shares-file', '--shares-file', [CompletionResultType]::ParameterName, 'Read the shares from a file, instead of asking')
             [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]')
@@ -3163,7 +3163,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--sample', '--sample', [CompletionResultType]::ParameterName, 'Restore only this share of the files; databases are still loaded whole')
             [CompletionResult]::new('--dir', '--dir', [CompletionResultType]::ParameterName, 'Restore below this directory (default: /var/tmp or $TMPDIR, whichever has more room)')
             [CompletionResult]::new('--rto', '--rto', [CompletionResultType]::ParameterName, 'The recovery time objective, such as 4h (default: that of the configuration)')
-            [CompletionResult]::new('--rpo', '--rpo', [CompletionResultType]::ParameterName, 'How old the data may be, such as 24h (default: the configuration''s recovery point objective)')
+            [CompletionResult]::new('--rpo', '--rpo', [CompletionResultType]::ParameterName, 'How old the data may be, such as 24h (default: `rpo` of the configuration, or the published one)')
             [CompletionResult]::new('--without-replica', '--without-replica', [CompletionResultType]::ParameterName, 'Simulate the loss of this replica; repeatable')
             [CompletionResult]::new('--by', '--by', [CompletionResultType]::ParameterName, 'Who runs the drill (default: the current user)')
             [CompletionResult]::new('--approved-by', '--approved-by', [CompletionResultType]::ParameterName, 'Who approved it')

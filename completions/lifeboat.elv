@@ -1257,7 +1257,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;replica;sync'= {
-            cand --from 'Also copy objects that only this replica has, because the others have lost and not deleted them'
+            cand --from 'Also copy objects that only this replica has, if it is not known whether the others have lost them'
             cand -r 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --repo 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]'
@@ -1577,7 +1577,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;kit;open'= {
-            cand --shares-file 'Read the shares from a file with one per line, instead of asking'
+            cand --shares-file 'Read the shares from a file, instead of asking'
             cand --host 'The lost host, if it is not the one that made the kit'
             cand -r 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --repo 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]'
@@ -1606,7 +1606,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;kit;test'= {
-            cand --shares-file 'Read the shares from a file with one per line, instead of asking'
+            cand --shares-file 'Read the shares from a file, instead of asking'
             cand -r 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --repo 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]'
@@ -3062,7 +3062,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --sample 'Restore only this share of the files; databases are still loaded whole'
             cand --dir 'Restore below this directory (default: /var/tmp or $TMPDIR, whichever has more room)'
             cand --rto 'The recovery time objective, such as 4h (default: that of the configuration)'
-            cand --rpo 'How old the data may be, such as 24h (default: the configuration''s recovery point objective)'
+            cand --rpo 'How old the data may be, such as 24h (default: `rpo` of the configuration, or the published one)'
             cand --without-replica 'Simulate the loss of this replica; repeatable'
             cand --by 'Who runs the drill (default: the current user)'
             cand --approved-by 'Who approved it'
