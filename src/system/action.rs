@@ -23,6 +23,8 @@ use crate::system::rebuild::rewrite::Rewrite;
 
 /// The beginning of the paths of an action's temporary files and mounts.
 pub const SCRATCH: &str = "/run/lifeboat-";
+/// The longest command line in an error message.
+const BRIEF_MAX_BYTES: usize = 60;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -323,6 +325,25 @@ impl CommandLine {
     pub fn accepts(mut self, statuses: &[i32]) -> Self {
         self.accept = statuses.to_vec();
         self
+    }
+
+    /// Names the command in an error message. A long command line would hide the reason.
+    fn brief(&self) -> String {
+        let line = CommandLine::new(&self.argv).display();
+        match self.argv.first() {
+            Some(program) if line.len() > BRIEF_MAX_BYTES || line.contains('\n') => program.clone(),
+            _ => line,
+        }
+    }
+
+    /// Says why the command failed. Our own scripts, which name themselves `sh`, print their reason.
+    pub fn failure(&self, finished: &Finished) -> String {
+        let is_ours = matches!(&self.argv[..], [_, flag, _, name, ..] if flag == "-c" && name == "sh");
+        let has_exited = finished.cut.is_none() && matches!(finished.ending, Ending::Exited(_));
+        match finished.stderr_tail.trim() {
+            reason if is_ours && has_exited && !reason.is_empty() => reason.to_owned(),
+            _ => format!("{} {}", self.brief(), finished.describe()),
+        }
     }
 
     /// The command as typed in a shell; secrets and dumps are named, not shown.

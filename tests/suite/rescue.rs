@@ -257,6 +257,8 @@ fn a_rescue_that_is_repeated_once_a_server_is_up_keeps_what_it_loaded_before() {
     let run = lost.run(&words);
     assert_eq!(run.status, Some(3), "{run:?}");
     assert!(run.stdout.contains("1 of 2 jobs failed: db1/wiki"), "{run:?}");
+    let told = format!("{}{}", run.stdout, run.stderr);
+    assert!(told.contains("ERROR 2002") && !told.contains("--batch"), "the reason alone: {told}");
     let maria = mariadb_start(&dir);
     for again in [&["main of db1/shop"][..], &["main of db1/shop", "wiki of db1/wiki"]] {
         let run = lost.run(&words);

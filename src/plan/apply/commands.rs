@@ -75,8 +75,7 @@ impl Runner<'_> {
         if command.is_accepted(&finished) {
             Ok(finished)
         } else {
-            let command = brief(&self.shared.bound(command)?);
-            Err(StepError::failed(format!("{command} {}", finished.describe())))
+            Err(StepError::failed(self.shared.bound(command)?.failure(&finished)))
         }
     }
 
@@ -141,15 +140,4 @@ fn without(mut finished: Finished, secret: &SecretText) -> Finished {
         finished.stdout = finished.text().replace(secret, "(a secret)").into_bytes();
     }
     finished
-}
-
-/// The command for an error message: a script of several lines would hide the cause.
-fn brief(command: &CommandLine) -> String {
-    match command.argv.as_slice() {
-        [shell, flag, script, ..] if flag == "-c" && script.contains('\n') => {
-            let argv = [&[shell.clone(), flag.clone(), "…".to_owned()], &command.argv[3..]].concat();
-            CommandLine { argv, stdin: Stdin::Nothing, ..command.clone() }.display()
-        }
-        _ => command.display(),
-    }
 }

@@ -133,7 +133,7 @@ impl Target {
     /// Fails unless `command`, which reads no input, prints exactly `text`.
     fn must_print(&self, command: &CommandLine, text: &str) -> CommandLine {
         let script = "expected=$1; shift; found=$(\"$@\") || exit 1; [ \"$found\" = \"$expected\" ] || \
-                      { echo \"expected $expected, found $found: $*\" >&2; exit 1; }";
+                      { shift $(($# - 1)); echo \"expected $expected, found $found: $1\" >&2; exit 1; }";
         let words: Vec<&str> = std::iter::once(text).chain(command.argv.iter().map(String::as_str)).collect();
         let mut whole = self.script(script, &words);
         (whole.user, whole.env) = (command.user.clone(), command.env.clone());

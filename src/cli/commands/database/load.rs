@@ -53,9 +53,8 @@ pub fn carry_out(
     for command in commands {
         reading.monitor.event(Event::Detail(&command.display()));
         let finished = run_command(reading, snapshot, command, secrets)?;
-        let program = command.argv.first().map(String::as_str).unwrap_or_default();
         if !command.is_accepted(&finished) {
-            let what = format!("{program} {}", finished.describe());
+            let what = command.failure(&finished);
             return Err(Failure::new(ErrorKind::Failed, escape::lines(&what).into_owned()));
         }
         if !finished.stderr_tail.trim().is_empty() {
