@@ -7,7 +7,7 @@ use crate::plan::file::model::TargetKind;
 use crate::plan::files::directory;
 use crate::plan::forecast::{Estimate, Forecast, Objective, Space, State, Verdict};
 use crate::plan::probe::Probe;
-use crate::system::action::{Action, Check, Operation, Place};
+use crate::system::action::{Action, Check, Fallback, Operation, Place};
 use crate::text::format;
 use crate::text::report::{Body, Report};
 
@@ -250,6 +250,10 @@ fn action_lines(action: &Action, snapshot: &str) -> Vec<String> {
         }
         Operation::RewriteFile { root, path, .. } => lines.push(format!("change {root}{path}")),
         Operation::RestoreFiles { target, .. } => lines.push(format!("restore / to {target}")),
+    }
+    if let Some(Fallback { without, commands }) = &action.fallback {
+        lines.push(format!("instead, if {without} has failed:"));
+        lines.extend(commands.iter().map(|command| format!("$ {}", command.display_with(snapshot))));
     }
     lines.extend(action.release.iter().map(|command| format!("at the end: $ {}", command.display())));
     lines

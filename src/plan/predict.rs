@@ -272,6 +272,7 @@ mod tests {
                 check: None,
                 destroys: Vec::new(),
                 writes: None,
+                fallback: None,
                 repeatable: true,
                 volatile: false,
                 release: Vec::new(),

@@ -60,6 +60,17 @@ pub struct Action {
     /// Ids of the actions that must have ended before, even if they failed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fallback: Option<Fallback>,
+}
+
+/// Commands that replace those of an action if an earlier one has failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Fallback {
+    /// The id of that action, which is among `after`.
+    pub without: String,
+    pub commands: Vec<CommandLine>,
 }
 
 impl Action {
@@ -83,7 +94,14 @@ impl Action {
             release: Vec::new(),
             needs: Vec::new(),
             after: Vec::new(),
+            fallback: None,
         }
+    }
+
+    /// The action to run instead of this one, given the ids for which `has_failed` is true.
+    pub fn instead(&self, has_failed: impl Fn(&str) -> bool) -> Option<Action> {
+        let fallback = self.fallback.as_ref().filter(|fallback| has_failed(&fallback.without))?;
+        Some(Action { operation: fallback.commands.clone().into(), ..self.clone() })
     }
 }
 

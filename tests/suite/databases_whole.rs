@@ -4,7 +4,7 @@ use crate::databases::{
     MARIADB_PROGRAMS, PG_PROGRAMS, configure, mariadb_ask, mariadb_new, pg_ask, pg_new, run, text,
 };
 use crate::servers::{are_there, directory};
-use crate::world::World;
+use crate::world::{World, this_machine};
 
 /// The settings of databases, of roles, and of roles in databases.
 const SETTINGS: &str = "SELECT string_agg(concat_ws(' ', datname, rolname, setconfig), '; ' \
@@ -13,6 +13,8 @@ const SETTINGS: &str = "SELECT string_agg(concat_ws(' ', datname, rolname, setco
 const DATABASES: &str = "SELECT string_agg(concat_ws(' ', datname, datistemplate, datconnlimit, \
     (SELECT array_agg(acl::text ORDER BY acl::text) FROM unnest(datacl) acl), \
     shobj_description(oid, 'pg_database')), '; ' ORDER BY datname) FROM pg_database WHERE datallowconn";
+const PLAN: &str = "schema = 'lifeboat.plan-file/1'\nname = 'load'\n[target]\nkind = 'running-system'\n\
+    root = '/'\n[component.all]\nkind = 'databases'\n";
 
 #[test]
 fn templates_and_settings_of_a_postgres_server_come_back_and_what_cannot_is_named() {
@@ -95,6 +97,20 @@ fn databases_in_tablespaces_are_loaded_beside_their_own_server() {
     assert!(restored.stderr.contains("default tablespace instead"), "{restored:?}");
     assert_eq!(pg_ask(&two.dir, "wiki", "SELECT x FROM t"), "7");
     assert_eq!(pg_ask(&two.dir, "shop", "SELECT x FROM t"), "8");
+    // A rescue and a plan load into the server of the dump, where a file is in the directory's place by now.
+    std::fs::write(world.path("plan.toml"), PLAN).unwrap();
+    for words in [["rescue", "--target", "new"], ["plan", "apply", "plan.toml"]] {
+        for what in ["DATABASE wiki", "DATABASE shop", "TABLESPACE IF EXISTS fast"] {
+            pg_ask(&one.dir, "postgres", &format!("DROP {what}"));
+        }
+        let _ = std::fs::remove_dir(&space);
+        std::fs::write(&space, "").unwrap();
+        let loaded = run(&world, &[&words[..], &["--confirm", &this_machine()]].concat());
+        assert_ne!(loaded.status, Some(0), "{loaded:?}");
+        assert!(loaded.stderr.contains("default tablespace instead"), "{loaded:?}");
+        assert_eq!(pg_ask(&one.dir, "wiki", "SELECT x FROM t"), "7");
+        assert_eq!(pg_ask(&one.dir, "shop", "SELECT x FROM t"), "8");
+    }
     // One table out of a dump, as the manual says.
     let dump = run(&world, &["cat", "latest:/.lifeboat/databases/main/shop.dump"]);
     assert!(dump.status == Some(0) && dump.stdout.starts_with("PGDMP"), "{:?}", dump.status);

@@ -62,8 +62,8 @@ pub struct Acted {
 }
 
 impl Shared<'_> {
-    /// Executes `step`. `in_doubt` means that an earlier run was interrupted during it.
-    pub fn act(&self, step: &Step, in_doubt: bool) -> Result<Acted, StepError> {
+    /// Executes `step`, or its fallback `instead`. `in_doubt` means that a run was interrupted during it.
+    pub fn act(&self, step: &Step, instead: Option<&Action>, in_doubt: bool) -> Result<Acted, StepError> {
         let begun = Instant::now();
         let content = &self.context.plan.content;
         if in_doubt {
@@ -81,7 +81,7 @@ impl Shared<'_> {
                 load = self.restore(step, files)?;
                 How::Now
             }
-            Work::Action(action) => self.action(step, action, in_doubt)?,
+            Work::Action(action) => self.action(step, instead.unwrap_or(action), in_doubt)?,
         };
         let observation = (how == How::Now).then(|| Observation {
             method: method_of(step),

@@ -192,11 +192,13 @@ impl Schedule<'_> {
         progress.times.insert(step.id.clone(), (self.begun.elapsed().as_secs_f64(), f64::NAN));
         self.context.operator.begun(step, attempt);
         let tell = tell.clone();
+        let has_failed = |id: &str| progress.endings.contains_key(&format!("{}/{id}", step.component));
+        let instead = if let Work::Action(action) = &step.work { action.instead(has_failed) } else { None };
         scope.spawn(move || {
             let acted = if self.wait(delay) {
                 let begun = Instant::now();
                 let began = self.begun.elapsed().as_secs_f64();
-                let acted = self.shared.act(step, in_doubt);
+                let acted = self.shared.act(step, instead.as_ref(), in_doubt);
                 (began, begun.elapsed().as_secs_f64(), acted)
             } else {
                 (self.begun.elapsed().as_secs_f64(), 0.0, Err(StepError::Interrupted))

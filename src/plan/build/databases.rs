@@ -15,7 +15,7 @@ use crate::plan::artefact::Step;
 use crate::plan::build::steps::Making;
 use crate::plan::build::{Context, look};
 use crate::plan::error::PlanError;
-use crate::plan::file::model::TargetKind;
+use crate::plan::file::model::{OnFailure, TargetKind};
 use crate::plan::files::reading;
 use crate::repo::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::snapshot::Snapshot;
@@ -68,13 +68,17 @@ pub fn steps(
             made = server.around(made);
             servers.push(server);
         }
+        let optional: Vec<String> =
+            made.iter().flat_map(|one| &one.fallback).map(|one| one.without.clone()).collect();
         for action in made {
             let own =
                 |ids: &[String]| ids.iter().map(|id| format!("{}/{id}", making.name)).collect::<Vec<_>>();
             let needs = making.after.iter().cloned().chain(own(&action.needs)).collect();
             let after = own(&action.after);
             let title = format!("{}: {}", dump.name, action.title);
-            steps.push(Step { title, after, ..making.action(action, needs) });
+            let goes_on = optional.contains(&action.id).then_some(OnFailure::Continue);
+            let step = making.action(action, needs);
+            steps.push(Step { title, after, on_failure: goes_on.unwrap_or(step.on_failure), ..step });
         }
     }
     if steps.is_empty() {

@@ -19,6 +19,9 @@ use crate::system::database::spec::Engine;
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
 const STAGED_MAX_BYTES: usize = 44;
 
+/// The end of the message about a tablespace that cannot be created.
+pub const WITHOUT_SPACES: &str = "databases are loaded into the server's default tablespace instead";
+
 /// The destination of a restored database. Missing values are taken from the attachment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Target {
@@ -46,8 +49,6 @@ pub struct Target {
     pub snapshot: String,
     /// True if the server was started for this run, so that the addresses in the attachment do not apply.
     pub is_ours: bool,
-    /// True if the tablespaces of the dump could not be created, so that databases are loaded without them.
-    pub lacks_spaces: bool,
     /// The root directory for the commands; the machine's own if `None`.
     pub chroot: Option<String>,
 }

@@ -25,7 +25,7 @@ use crate::repo::choose::name::SnapshotName;
 use crate::repo::snapshot::Snapshot;
 use crate::system::action::Action;
 use crate::system::database::manifest::{self, Manifest};
-use crate::system::database::restore::{self, Target};
+use crate::system::database::restore;
 use crate::text::escape;
 
 const MANIFEST_MAX_BYTES: u64 = 64 << 20;
@@ -50,9 +50,6 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
     let target = target(args, &snapshot, attachment)?;
     let actions = restore::actions(attachment, manifest.as_ref(), &target)
         .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
-    let without_spaces = Target { lacks_spaces: true, ..target };
-    let otherwise = restore::actions(attachment, manifest.as_ref(), &without_spaces)
-        .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
     let id = snapshot.id.short();
     let mut told: Vec<Told<'_>> = actions.iter().map(|action| report::told(action, &id)).collect();
     let mut is_whole = true;
@@ -60,7 +57,7 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
         context.output.note(&format!("loading {} from {}", attachment.name, describe(&snapshot)));
         let secrets = args.secrets(attachment)?;
         let loading = Loading { reading: &reading, snapshot: &snapshot, attachment, secrets };
-        let failures = loading.carry_out(&actions, &otherwise, &mut told);
+        let failures = loading.carry_out(&actions, &mut told);
         if failures.is_err() {
             opened.finish();
         }
@@ -84,36 +81,29 @@ struct Loading<'a> {
 
 impl Loading<'_> {
     /// Carries out all actions whose needs are done. Returns the failures if something was restored all the
-    /// same, and fails otherwise. Without the tablespaces, it goes on with the actions `without_spaces`.
-    fn carry_out(
-        &self,
-        actions: &[Action],
-        without_spaces: &[Action],
-        told: &mut [Told<'_>],
-    ) -> Result<Vec<Failure>, Failure> {
-        let spaces = format!("database:{}:tablespaces", self.attachment.name);
+    /// same, and fails otherwise.
+    fn carry_out(&self, actions: &[Action], told: &mut [Told<'_>]) -> Result<Vec<Failure>, Failure> {
         let mut failures = Vec::new();
         let mut done: BTreeSet<&str> = BTreeSet::new();
-        let mut has_spaces = true;
-        for ((action, otherwise), told) in actions.iter().zip(without_spaces).zip(told) {
-            let action = if has_spaces { action } else { otherwise };
+        for (action, told) in actions.iter().zip(told) {
             if !action.needs.iter().all(|need| done.contains(need.as_str())) {
                 continue;
             }
             let begun = Instant::now();
-            match load::carry_out(self.reading, self.snapshot, action, &self.secrets) {
+            let instead = action.instead(|id| !done.contains(id));
+            match load::carry_out(
+                self.reading,
+                self.snapshot,
+                instead.as_ref().unwrap_or(action),
+                &self.secrets,
+            ) {
                 Ok(was_done) => {
                     (told.was_done, told.duration_seconds) = (was_done, Some(begun.elapsed().as_secs_f64()));
                     done.insert(&action.id);
                 }
                 Err(failure) => {
                     told.failed = Some(failure.message().to_owned());
-                    let mut hint = hint(self.attachment, &failure);
-                    if action.id == spaces {
-                        has_spaces = false;
-                        hint =
-                            Some("databases are loaded into the server's default tablespace instead".into());
-                    }
+                    let hint = hint(self.attachment, &failure);
                     failures.push((failure.context(format!("cannot {}", action.title)), hint, action));
                     if self.reading.interrupt.is_set() {
                         break;

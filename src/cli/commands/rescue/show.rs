@@ -28,6 +28,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
 use crate::restore::options::literal_pattern;
 use crate::sys::clock::SystemClock;
+use crate::system::database::restore::WITHOUT_SPACES;
 use crate::text::escape::{self, shell};
 use crate::text::format;
 use crate::text::table::{Shrink, Table};
@@ -136,6 +137,10 @@ pub fn next(
     let (mut servers, mut databases) = (BTreeSet::new(), BTreeSet::new());
     for job in &drill.rehearsals {
         for finding in job.findings.iter().filter(|finding| finding.verdict >= Verdict::Partial) {
+            if finding.why.contains(WITHOUT_SPACES) {
+                // Loading it again would not help.
+                continue;
+            }
             if let Some(name) = finding.check.strip_prefix("database ") {
                 let has_dump = |one: &Snapshot| {
                     one.attachments.iter().any(|dump| dump.name == name && dump.fault.is_none())

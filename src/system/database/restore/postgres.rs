@@ -10,11 +10,11 @@
 //! in place, each in one transaction.
 
 use crate::repo::attachment::AttachedFile;
-use crate::system::action::{Action, Check, CommandLine};
+use crate::system::action::{Action, Check, CommandLine, Fallback};
 use crate::system::database::manifest::Database;
 use crate::system::database::postgres::roles::{KEPT, literal};
 use crate::system::database::postgres::{TABLES, conninfo};
-use crate::system::database::restore::{Restore, RestoreError, Stages, wrong};
+use crate::system::database::restore::{Restore, RestoreError, Stages, WITHOUT_SPACES, wrong};
 
 /// The database that always exists, and that this connects to.
 const COMMON: &str = "postgres";
@@ -88,6 +88,12 @@ while IFS= read -r place; do
 done 2> /dev/null
 exit 0"#;
 
+/// Runs a command, and adds `$1` to its error.
+const OR_SAY: &str = r#"
+text=$1
+shift
+"$@" || { echo "$text" >&2; exit 1; }"#;
+
 /// Renames databases. Clients are disconnected first; if they reconnect before it is done, it is tried again.
 const PLACE: &str = r#"
 statements=$1
@@ -144,9 +150,13 @@ impl Restore<'_> {
             if self.target.replace || self.target.resumes {
                 words.extend(["--clean", "--if-exists"]);
             }
-            let commands = vec![self.pg_restore(name, &words, file), self.described(SETTINGS, name, file)];
+            let load = self.loading(name, |spaces| {
+                vec![
+                    self.pg_restore(name, &words, file, spaces),
+                    self.described(SETTINGS, name, file, spaces),
+                ]
+            });
             let id = format!("load:{name}");
-            let load = self.action(&id, format!("load the database {name}"), &["begin"], commands);
             actions.push(Action { after: ids(&actions), ..load });
             actions.extend(self.postgres_compare(name, name, &id));
         }
@@ -157,9 +167,9 @@ impl Restore<'_> {
     }
 
     /// Runs `script` on what the dump `file` says of its database, for the database `name`.
-    fn described(&self, script: &str, name: &str, file: &AttachedFile) -> CommandLine {
+    fn described(&self, script: &str, name: &str, file: &AttachedFile, spaces: Option<&str>) -> CommandLine {
         let restore = self.target.command("pg_restore", []).argv.remove(0);
-        let words = [&quoted(name), restore.as_str(), self.without_spaces().unwrap_or_default()];
+        let words = [&quoted(name), restore.as_str(), spaces.unwrap_or_default()];
         let command = self.with_psql(&[ROLES, DESCRIBE, script].concat(), &words);
         CommandLine { stdin: self.entry(&file.path), ..command }
     }
@@ -181,19 +191,32 @@ impl Restore<'_> {
         self.with_password_file(self.target.command("psql", words))
     }
 
-    fn pg_restore(&self, database: &str, more: &[&str], file: &AttachedFile) -> CommandLine {
+    fn pg_restore(
+        &self,
+        database: &str,
+        more: &[&str],
+        file: &AttachedFile,
+        spaces: Option<&str>,
+    ) -> CommandLine {
         let server = self.postgres_server();
         let name = format!("--dbname={}", conninfo(database));
-        let words = ["--no-password"].into_iter().chain(more.iter().copied()).chain(self.without_spaces());
+        let words = ["--no-password"].into_iter().chain(more.iter().copied()).chain(spaces);
         let words = words.chain(server.iter().map(String::as_str)).chain([name.as_str()]);
         let mut command = self.with_password_file(self.target.command("pg_restore", words));
         command.stdin = self.entry(&file.path);
         command
     }
 
-    /// The directories of tablespaces belong to the machine's own server, not to a rehearsal's.
-    fn without_spaces(&self) -> Option<&'static str> {
-        (self.target.is_ours || self.target.lacks_spaces).then_some("--no-tablespaces")
+    /// The action that loads the database `name`. `commands` gets the option that leaves out tablespaces
+    /// where they cannot be created, and in a rehearsal: their directories belong to the machine's server.
+    fn loading(&self, name: &str, commands: impl Fn(Option<&str>) -> Vec<CommandLine>) -> Action {
+        let (option, is_ours) = (Some("--no-tablespaces"), self.target.is_ours);
+        let fallback = self.files("tablespaces").next().filter(|_| !is_ours).map(|_| Fallback {
+            without: format!("database:{}:tablespaces", self.attachment.name),
+            commands: commands(option),
+        });
+        let (id, title) = (format!("load:{name}"), format!("load the database {name}"));
+        Action { fallback, ..self.action(&id, title, &["begin"], commands(option.filter(|_| is_ours))) }
     }
 
     pub(super) fn with_password_file(&self, command: CommandLine) -> CommandLine {
@@ -236,7 +259,9 @@ impl Restore<'_> {
         let spaces = self.files("tablespaces").next().filter(|_| !self.target.is_ours).map(|file| {
             let mut owners = self.with_psql(&[ROLES, OWNERS].concat(), &[]);
             owners.stdin = self.entry(&file.path);
-            let mut commands = vec![owners, run(file)];
+            let create =
+                CommandLine { stdin: self.entry(&file.path), ..self.with_psql(OR_SAY, &[WITHOUT_SPACES]) };
+            let mut commands = vec![owners, create];
             if self.target.host.is_none() {
                 let account = self.target.run_as.as_deref().unwrap_or(COMMON);
                 let make = self.target.script(DIRECTORIES, &[account]);
@@ -260,18 +285,19 @@ impl Restore<'_> {
     fn postgres_load(&self, file: &AttachedFile, stage: &Stages) -> Action {
         let Stages { name, loading, loaded, prefix, .. } = stage;
         let rename = format!("ALTER DATABASE {} RENAME TO {};\n", quoted(loading), quoted(loaded));
-        let commands = vec![
-            // What an earlier attempt left, of this snapshot or another.
-            self.drop_others(prefix, ""),
-            self.described(CREATE, loading, file),
-            self.pg_restore(loading, &["--exit-on-error"], file),
-            self.psql(COMMON).reads(rename),
-        ];
+        let load = self.loading(name, |spaces| {
+            vec![
+                // What an earlier attempt left, of this snapshot or another.
+                self.drop_others(prefix, ""),
+                self.described(CREATE, loading, file, spaces),
+                self.pg_restore(loading, &["--exit-on-error"], file, spaces),
+                self.psql(COMMON).reads(&rename),
+            ]
+        });
         let names: &[&str] = if self.target.resumes { &[loaded, name] } else { &[loaded] };
         let query = format!("SELECT least(count(*), 1) FROM {};\n", one_of(names));
         let check = Check::Prints { command: self.psql(COMMON).reads(query), text: "1".into() };
-        let title = format!("load the database {name}");
-        Action { check: Some(check), ..self.action(&format!("load:{name}"), title, &["begin"], commands) }
+        Action { check: Some(check), ..load }
     }
 
     /// Compares the database `at` with the facts that the dump records for `name`.
