@@ -148,7 +148,7 @@ fn postgres_under_load_comes_back_as_one_moment() {
         &world,
         &["database", "restore", "latest", "--to", text(&data), "--bin-dir", text(&bin), "--json"],
     );
-    assert_eq!(verified["actions"].as_array().unwrap().len(), 2, "{verified}");
+    assert_eq!(verified["actions"].as_array().unwrap().len(), 1, "{verified}");
     succeed({
         let mut command = Command::new("chown");
         command.args(["-R", "--reference", text(&copy), text(&data)]);

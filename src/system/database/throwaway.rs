@@ -194,10 +194,9 @@ impl Throwaway {
             return actions;
         }
         let mut actions = loading;
-        if let Some(Action { operation: Operation::Run { commands }, repeatable, .. }) = actions.first_mut() {
+        if let Some(Action { operation: Operation::Run { commands }, .. }) = actions.first_mut() {
             // After an interruption, everything is unpacked again.
             commands.insert(0, CommandLine::new(["rm", "-rf", "--", &format!("{}/data", self.base())]));
-            *repeatable = true;
         }
         start.needs = actions.iter().map(|action| action.id.clone()).collect();
         actions.push(start);

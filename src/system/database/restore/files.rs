@@ -5,14 +5,44 @@ use crate::system::database::redis;
 use crate::system::database::restore::{Restore, RestoreError, wrong};
 use crate::system::database::sqlite::COPY;
 
-/// Creates a directory, with the given owner if any; fails if it is not empty.
-const EMPTY_DIRECTORY: &str = r#"
-dir=$1 owner=$2
+/// Removes the files of an unfinished attempt, including those that it had moved into place, unless a server
+/// has run on them.
+const CLEAR_CLUSTER: &str = r#"
+set -e
+dir=$1 part=$2
+[ -d "$part" ] && [ ! -e "$dir/PG_VERSION" ] && [ ! -e "$part/postmaster.opts" ] || exit 0
+[ ! -e "$part/.moved" ] || (cd -- "$dir" && xargs -0 rm -rf --) < "$part/.moved"
+rm -rf -- "$part""#;
+
+/// Creates the directories, with the given owner if any; fails if there are files, or less than `$4` MiB.
+const BEGIN_CLUSTER: &str = r#"
+set -e
+dir=$1 part=$2 owner=$3 needed=$4
 if [ -n "$(ls -A "$dir" 2>/dev/null)" ]; then
   echo "$dir is not empty: move it away first" >&2
   exit 1
 fi
-install -d -m 0700 ${owner:+-o "$owner"} "$dir""#;
+install -d -m 0700 ${owner:+-o "$owner"} "$dir"
+free=$(($(stat -f -c '%a * %S' -- "$dir") / 1048576))
+if [ "$free" -lt "$needed" ]; then
+  echo "there is no room in $dir: the cluster needs $needed MiB, and $free MiB are free" >&2
+  exit 1
+fi
+install -d -m 0700 ${owner:+-o "$owner"} "$part""#;
+
+/// Moves a cluster up into its directory, which may be a mount point and so cannot be replaced. No server
+/// starts without `PG_VERSION`, so that comes last.
+const PLACE_CLUSTER: &str = r#"
+set -e
+cd -- "$1"
+find . -mindepth 1 -maxdepth 1 ! -name PG_VERSION ! -name .moved -print0 > .moved
+sync -f .
+xargs -0 mv -t .. < .moved
+sync ..
+mv PG_VERSION ..
+cd ..
+rm -r -- "${1##*/}"
+sync ."#;
 
 /// Runs the first existing one of several programs.
 const VERIFY_CLUSTER: &str = r#"
@@ -148,9 +178,12 @@ impl Restore<'_> {
             return wrong("a base backup is restored to a data directory: say which");
         };
         let owner = target.run_as.as_deref().unwrap_or_default();
-        let make = target.script(EMPTY_DIRECTORY, &[dir, owner]);
+        let part = format!("{}/.lifeboat-restore", dir.trim_end_matches('/'));
+        let needed_mib = self.files("cluster").map(|file| file.bytes.div_ceil(1 << 20)).sum::<u64>();
+        let clear = self.as_owner(target.script(CLEAR_CLUSTER, &[dir, &part]));
+        let make = target.script(BEGIN_CLUSTER, &[dir, &part, owner, &needed_mib.to_string()]);
         let mut unpack = CommandLine { user: target.run_as.clone(), ..target.script("", &[]) };
-        unpack.argv = ["tar", "--extract", "--file=-", "--directory", dir].map(String::from).into();
+        unpack.argv = ["tar", "--extract", "--file=-", "--directory", &part].map(String::from).into();
         unpack.stdin = self.entry(file);
         let version = self.attachment.version.as_deref().unwrap_or_default();
         let major = version.split(['.', ' ']).next().unwrap_or_default();
@@ -160,12 +193,13 @@ impl Restore<'_> {
             format!("/usr/lib/postgresql/{major}/bin/pg_verifybackup"),
             format!("/usr/pgsql-{major}/bin/pg_verifybackup"),
         ];
-        let mut words = vec![dir];
+        let mut words = vec![part.as_str()];
         words.extend(programs.iter().map(String::as_str));
         let verify = CommandLine { user: target.run_as.clone(), ..target.script(VERIFY_CLUSTER, &words) };
-        let load = self.action("load", format!("unpack the cluster to {dir}"), &[], vec![make, unpack]);
-        let check = self.action("verify", format!("verify the cluster in {dir}"), &["load"], vec![verify]);
-        Ok(vec![load, Action { repeatable: true, ..check }])
+        let place = self.as_owner(target.script(PLACE_CLUSTER, &[&part]));
+        let title = format!("unpack and verify the cluster in {dir}");
+        let load = self.action("load", title, &[], vec![clear, make, unpack, verify, place]);
+        Ok(vec![Action { repeatable: true, ..load }])
     }
 
     pub(super) fn sqlite(&self) -> Result<Vec<Action>, RestoreError> {
