@@ -99,9 +99,14 @@ pub fn prepare(
             lost.extend(used.paths.into_iter().map(|path| (id, path)));
         }
         let ids = || making.parts.iter().map(|(_, part)| part.id).chain(older.iter().map(|part| part.id));
-        for (file, job) in used {
+        for (file, kept) in used {
             lost.extend(used::paths(&file, root).iter().flat_map(|path| ids().map(|id| (id, path.clone()))));
-            found.iter_mut().filter(|one| one.name == job).for_each(|one| one.leave(file.clone()));
+            let Some(job) = found.iter_mut().find(|one| one.name == kept.job) else { continue };
+            let below = file.strip_prefix(job.target.trim_end_matches('/')).unwrap_or(&file);
+            match &kept.fails {
+                Some(check) => job.find(Verdict::Partial, check, below, used::TAKEN),
+                None => job.leave(file),
+            }
         }
         plan = making.plan(context, &older, &lost, &mut found)?;
     }

@@ -236,10 +236,13 @@ fn a_redis_that_is_in_use_since_a_rescue_keeps_its_keys_in_the_next() {
     let target = world.path("new");
     let there = target.join(server.dir.strip_prefix("/").unwrap());
     drop(server);
-    for round in 0..2 {
+    for round in 0..3 {
+        if round == 2 {
+            fs::remove_dir_all(world.path("state")).unwrap();
+        }
         let words = ["rescue", "--target", text(&target), "--confirm", &this_machine()];
         let run = databases::run(&world, &words);
-        assert_eq!(run.status, Some(0), "{run:?}");
+        assert_eq!(run.status, Some([0, 0, 3][round]), "{run:?}");
         if round == 0 {
             succeed({
                 let mut command = Command::new("chmod");
@@ -248,7 +251,7 @@ fn a_redis_that_is_in_use_since_a_rescue_keeps_its_keys_in_the_next() {
             });
         }
         let server = redis_with(&there, &[]);
-        assert_eq!(ask(&there, &["GET", "a"]), ["old", "new"][round], "{run:?}");
+        assert_eq!(ask(&there, &["GET", "a"]), ["old", "new", "new"][round], "{run:?}");
         ask(&there, &["SET", "a", "new"]);
         ask(&there, &["SAVE"]);
         drop(server);

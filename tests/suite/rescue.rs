@@ -324,7 +324,7 @@ fn files_that_are_overwritten_are_named_before_anything_happens() {
 }
 
 #[test]
-fn a_newer_database_file_is_named_and_replaced_only_with_consent() {
+fn a_newer_database_file_stays_until_the_command_that_is_shown_replaces_it() {
     if !are_there(&["sqlite3"]) {
         return;
     }
@@ -337,11 +337,13 @@ fn a_newer_database_file_is_named_and_replaced_only_with_consent() {
     fs::create_dir(world.path("data")).unwrap();
     let file = world.path("data/app.db");
     ask(&file, "CREATE TABLE t(a); INSERT INTO t VALUES (1)");
+    // There is no dump of this one.
+    fs::copy(&file, world.path("data/plain.db")).unwrap();
     fs::write(
         world.path("lifeboat.toml"),
         format!(
             "[defaults]\nhost = 'web1'\n[repository.main]\nurl = {:?}\n\
-             [job.all]\nsources = {:?}\nexclude = '*.db'\n\
+             [job.all]\nsources = {:?}\nexclude = 'app.db'\n\
              [[job.all.database]]\nname = 'file'\nengine = 'sqlite'\npath = {file:?}\n",
             world.path("repo"),
             world.path("data"),
@@ -351,19 +353,48 @@ fn a_newer_database_file_is_named_and_replaced_only_with_consent() {
     assert_eq!(databases::run(&world, &["backup", "all"]).status, Some(0));
     let target = world.path("new");
     let there = target.join(file.strip_prefix("/").unwrap());
-    fs::create_dir_all(there.parent().unwrap()).unwrap();
-    ask(&there, "CREATE TABLE t(a); INSERT INTO t VALUES (1), (2)");
-    let words = ["rescue", "--target", text(&target)];
-    let shown = databases::run(&world, &[&words[..], &["--dry-run"]].concat());
-    assert!(shown.stdout.contains(&format!("OVERWRITES {}", there.display())), "{shown:?}");
-    let job = shown.stdout.lines().find(|line| line.starts_with("web1/all")).unwrap();
-    assert!(job.ends_with(" 1"), "{shown:?}");
-    let refused = databases::run(&world, &words);
-    assert_eq!(refused.status, Some(13), "{refused:?}");
-    assert_eq!(ask(&there, "SELECT count(*) FROM t"), "2");
-    let run = databases::run(&world, &[&words[..], &["--confirm", &this_machine()]].concat());
-    assert_eq!(run.status, Some(0), "{run:?}");
-    assert_eq!(ask(&there, "SELECT count(*) FROM t"), "1");
+    let files = [there.with_file_name("plain.db"), there];
+    let rescue =
+        || databases::run(&world, &["rescue", "--target", text(&target), "--confirm", &this_machine()]);
+    assert_eq!(rescue().status, Some(0));
+    files.iter().for_each(|file| drop(ask(file, "INSERT INTO t VALUES (2)")));
+    fs::remove_dir_all(world.path("state")).unwrap();
+    let runs = [rescue(), rescue()];
+    for run in &runs {
+        assert_eq!(run.status, Some(3), "{run:?}");
+        assert!(
+            run.stdout.matches("\nKEEPS ").count() == 2 && !run.stdout.contains("\nOVERWRITES"),
+            "{run:?}"
+        );
+    }
+    files.iter().for_each(|file| assert_eq!(ask(file, "SELECT count(*) FROM t"), "2"));
+    replace_as_told(&runs[1], |words| databases::run(&world, words));
+    files.iter().for_each(|file| assert_eq!(ask(file, "SELECT count(*) FROM t"), "1"));
+}
+
+fn replace_as_told(rescue: &Run, run: impl Fn(&[&str]) -> Run) {
+    for line in rescue.stderr.lines().skip_while(|line| !line.contains("LOSE what it has")).skip(1) {
+        let replaced = run(&line.split_whitespace().skip(1).collect::<Vec<_>>());
+        assert_eq!(replaced.status, Some(0), "{line}: {replaced:?}");
+    }
+}
+
+#[test]
+fn a_rescue_after_a_newer_backup_says_what_the_server_has_and_how_to_replace_it() {
+    let Some(lost) = Lost::new() else { return };
+    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    let words = ["rescue", "db1", "--target", "new", "--confirm", &this_machine()];
+    lost.site.ok(&words);
+    let add = || pg_ask(&lost.server.dir, "shop", "UPDATE counted SET moves = moves + 1 RETURNING moves");
+    add();
+    lost.site.ok(&["backup", "shop"]);
+    add();
+    let run = lost.run(&words);
+    assert_eq!((run.status, add().as_str()), (Some(3), "3"), "{run:?}");
+    let told = run.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(told.contains("the server already has shop, ") && told.contains("an earlier rescue"), "{run:?}");
+    replace_as_told(&run, |words| lost.run(words));
+    assert_eq!(add(), "2");
 }
 
 #[test]

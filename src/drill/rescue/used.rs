@@ -3,6 +3,8 @@
 //! A finished rescue leaves a mark for each job and target. A database is in use if its file, or the log
 //! beside it, has changed since. While another rescue writes, files also change without people, so the mark
 //! then names the databases.
+//!
+//! A database that no mark accounts for stays too, like one in a server: the marks may have been lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -27,6 +29,16 @@ const RESTORED: &str = "restored.json";
 const RESTORED_MAX_BYTES: u64 = 16 << 20;
 /// A part of the finding about a file that a program was using.
 pub const NOT_RESTORED: &str = "it was not restored";
+/// The finding about a database file that no rescue is known to have restored.
+pub const TAKEN: &str = "a database is there already, and may have newer data; it stays as it is";
+
+/// A database that stays as it is.
+pub struct Kept {
+    /// `HOST/JOB`.
+    pub job: String,
+    /// The check that fails because of it, unless an earlier rescue has restored it.
+    pub fails: Option<String>,
+}
 
 /// The state of a job below one directory, as rescues on this machine have left it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,25 +52,51 @@ pub struct Mark {
     used: BTreeSet<String>,
     /// Paths and dumps that were not restored completely.
     lacks: BTreeSet<String>,
+    /// Database files that no rescue has restored.
+    #[serde(default)]
+    taken: BTreeSet<String>,
 }
 
 impl Mark {
+    /// The mark of `job` while it is being restored.
+    fn of(job: &Rehearsal) -> Self {
+        let taken = job.findings.iter().filter(|finding| finding.why == TAKEN);
+        Self {
+            job: job.name.clone(),
+            target: job.target.clone(),
+            used: job.in_use.iter().cloned().collect(),
+            taken: taken.map(|finding| file_of(&job.target, &finding.what)).collect(),
+            ..Self::default()
+        }
+    }
+
     fn is_of(&self, job: &Rehearsal) -> bool {
         self.job == job.name && self.target == job.target
     }
 
-    /// Whether people have changed the database `file`, which this job has restored, from `dump` if any.
-    fn is_used(&self, file: &str, dump: Option<&str>) -> bool {
-        let below = Path::new(file).strip_prefix(&self.target).map(|path| Path::new("/").join(path));
-        let lacks = |path: &Path| self.lacks.iter().any(|lacking| path.starts_with(lacking));
-        let is_ours = match dump {
-            Some(name) => !self.lacks.contains(name),
-            None => is_database(file.as_ref()) && !below.is_ok_and(|path| lacks(&path)),
-        };
+    /// Whether this job has restored the database `file` completely, from `dump` if any.
+    fn has_restored(&self, file: &str, dump: Option<&str>) -> bool {
+        let lacks = |path: &String| Path::new(file).starts_with(file_of(&self.target, path));
+        !self.taken.contains(file)
+            && match dump {
+                Some(name) => !self.lacks.contains(name),
+                None => !self.lacks.iter().any(lacks),
+            }
+    }
+
+    /// Whether the database `file` may have data that no rescue has written.
+    fn is_used(&self, file: &str) -> bool {
         let has_changed = |until| changed(file.as_ref()).is_some_and(|time| time > until);
-        is_ours
-            && Path::new(file).exists()
-            && (self.used.contains(file) || self.until.is_some_and(has_changed))
+        self.used.contains(file) || self.taken.contains(file) || self.until.is_some_and(has_changed)
+    }
+}
+
+/// The database to which `file` belongs, if any. The logs of Redis count as one, by their directory.
+fn database(file: &str) -> Option<&str> {
+    let path = Path::new(file);
+    match path.parent().filter(|parent| parent.ends_with("appendonlydir")) {
+        Some(logs) => logs.to_str(),
+        None => is_database(path).then_some(file),
     }
 }
 
@@ -80,14 +118,24 @@ fn changed(file: &Path) -> Option<Timestamp> {
     all.iter().filter_map(time).max()
 }
 
-/// The database files that `plan` would overwrite though people have used them, each with its job's name.
-pub fn find(plan: &Plan, jobs: &[Rehearsal], state_dir: &Path) -> BTreeMap<String, String> {
+/// The database files that `plan` would overwrite though people may have used them.
+pub fn find(plan: &Plan, jobs: &[Rehearsal], state_dir: &Path) -> BTreeMap<String, Kept> {
     let (marks, mut found) = (read(state_dir), BTreeMap::new());
     let mut look = |id: SnapshotId, files: &[String], dump: Option<&str>| {
         let Some(job) = jobs.iter().find(|job| job.snapshots.iter().any(|own| own.id == id)) else { return };
-        let Some(mark) = marks.iter().find(|mark| mark.is_of(job)) else { return };
-        let used = files.iter().filter(|file| mark.is_used(file, dump));
-        found.extend(used.map(|file| (file.clone(), job.name.clone())));
+        let mark = marks.iter().find(|mark| mark.is_of(job));
+        let all = files.iter().filter_map(|file| database(file));
+        for file in all.filter(|file| mark.is_none_or(|mark| mark.is_used(file))) {
+            let is_ours = mark.is_some_and(|mark| mark.has_restored(file, dump));
+            let check = dump.map_or(FILES.to_owned(), |name| format!("database {name}"));
+            // A dump is better than a copy of the file.
+            if dump.is_some() || !found.contains_key(file) {
+                found.insert(
+                    file.to_owned(),
+                    Kept { job: job.name.clone(), fails: (!is_ours).then_some(check) },
+                );
+            }
+        }
     };
     for step in &plan.content.steps {
         match &step.work {
@@ -109,7 +157,7 @@ pub fn file_of(root: &str, below: &str) -> String {
 }
 
 /// The dumps that `plan` would write to one of the `used` files.
-pub fn dumps(plan: &Plan, used: &BTreeMap<String, String>) -> BTreeSet<Loading> {
+pub fn dumps(plan: &Plan, used: &BTreeMap<String, Kept>) -> BTreeSet<Loading> {
     let writes = |step: &&Step| match &step.work {
         Work::Action(action) => action.writes.as_ref().is_some_and(|file| used.contains_key(file)),
         _ => false,
@@ -129,7 +177,7 @@ pub fn paths(file: &str, root: &Path) -> Vec<String> {
 }
 
 fn is_redis(file: &Path) -> bool {
-    file.extension().is_some_and(|end| end == "rdb")
+    file.extension().is_some_and(|end| end == "rdb") || file.ends_with("appendonlydir")
 }
 
 /// Notes that a rescue is about to write the files of `jobs`; returns the earlier marks, for [`write`] if it
@@ -137,10 +185,10 @@ fn is_redis(file: &Path) -> bool {
 pub fn begin(jobs: &[Rehearsal], state_dir: &Path) -> Result<Vec<Mark>, DrillError> {
     let before = read(state_dir);
     let mut marks = before.clone();
-    for mark in &mut marks {
-        if let Some(job) = jobs.iter().find(|job| mark.is_of(job)) {
-            mark.until = None;
-            mark.used = job.in_use.iter().cloned().collect();
+    for job in jobs {
+        match marks.iter_mut().find(|mark| mark.is_of(job)) {
+            Some(mark) => *mark = Mark { lacks: mark.lacks.clone(), ..Mark::of(job) },
+            None => marks.push(Mark::of(job)),
         }
     }
     write(&marks, state_dir)?;
@@ -157,13 +205,8 @@ pub fn end(jobs: &[Rehearsal], now: Timestamp, state_dir: &Path) -> Result<(), D
             check => check.starts_with("database "),
         };
         let lacking = job.findings.iter().filter(is_lacking);
-        marks.push(Mark {
-            job: job.name.clone(),
-            target: job.target.clone(),
-            until: Some(now),
-            used: job.in_use.iter().cloned().collect(),
-            lacks: lacking.map(|finding| finding.what.clone()).collect(),
-        });
+        let lacks = lacking.map(|finding| finding.what.clone()).collect();
+        marks.push(Mark { until: Some(now), lacks, ..Mark::of(job) });
     }
     write(&marks, state_dir)
 }

@@ -19,7 +19,9 @@ use crate::repo::snapshot::{self, Snapshot};
 use crate::system::database::restore::{Target, actions};
 
 /// A part of the message of a load that would have to replace databases.
-pub const EXISTS: &str = "these databases already exist";
+const EXISTS: &str = "these databases already exist:";
+/// The beginning of the finding about them.
+pub const OCCUPIED: &str = "this dump was not loaded, because the server already has";
 /// The beginning of every finding about a database that an earlier rescue has loaded.
 pub const BEFORE: &str = "it was loaded before";
 
@@ -68,6 +70,14 @@ pub fn compare(host: &mut Host, context: &Context, indexed: &IndexedRepository) 
         job.not_compared.push(left_out(&check, again.has_rows));
         job.compared.databases += 1;
         context.output.note(&format!("{check} of {} was loaded before, and compared again", job.name));
+    }
+    for finding in host.jobs.iter_mut().flat_map(|job| &mut job.findings) {
+        let Some((_, names)) = finding.why.split_once(EXISTS) else { continue };
+        let names = names.trim().replace('\n', ", ");
+        finding.why = format!("{OCCUPIED} {names}, which may have newer data; nothing there was changed");
+        if known.iter().any(|(_, name)| *name == finding.what) {
+            finding.why.push_str(" (an earlier rescue has loaded a dump of this name from another snapshot)");
+        }
     }
     Ok(())
 }

@@ -15,8 +15,9 @@ use crate::cli::commands::rescue::again;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::drill::prepare::FILES;
-use crate::drill::record::{Drill, Rehearsal, Tested, Verdict};
+use crate::drill::record::{Drill, Finding, Rehearsal, Tested, Verdict};
 use crate::drill::rescue::jobs::ELSEWHERE;
+use crate::drill::rescue::used::{TAKEN, file_of};
 use crate::drill::rescue::{Host, SERVER_FILES};
 use crate::plan::artefact::{Plan, Work};
 use crate::plan::changes::overwritten;
@@ -89,7 +90,11 @@ pub fn plan(target: &Path, hosts: &[Host], plans: &[&Plan], context: &Context) -
     let jobs = || hosts.iter().flat_map(|host| &host.jobs);
     text.extend(jobs().flat_map(|job| job.findings.iter().map(move |one| (job, one))).map(|(job, one)| {
         let (name, what) = (escape::text(&job.name), escape::text(&one.what));
-        let word = if one.verdict == Verdict::Damage { "DAMAGED" } else { "MISSING" };
+        let word = match one.verdict {
+            Verdict::Damage => "DAMAGED",
+            _ if one.why == TAKEN => "KEEPS  ",
+            _ => "MISSING",
+        };
         format!("{word}   {name}: {what}: {}\n", escape::text(&one.why))
     }));
     output.text(&text).map(drop)
@@ -137,18 +142,15 @@ pub fn next(
     let (mut servers, mut databases) = (BTreeSet::new(), BTreeSet::new());
     for job in &drill.rehearsals {
         for finding in job.findings.iter().filter(|finding| finding.verdict >= Verdict::Partial) {
-            if finding.why.contains(WITHOUT_SPACES) {
-                // Loading it again would not help.
+            if finding.why.contains(WITHOUT_SPACES) || finding.why == TAKEN {
+                // A database is there.
                 continue;
             }
             if let Some(name) = finding.check.strip_prefix("database ") {
-                let has_dump = |one: &Snapshot| {
-                    one.attachments.iter().any(|dump| dump.name == name && dump.fault.is_none())
-                };
-                let found = holder(shelf, job, has_dump);
+                let found = holder(shelf, job, |one| has_dump(one, name));
                 // Replacing what is there might destroy what was just restored.
                 let is_taken =
-                    [again::EXISTS, again::BEFORE, ELSEWHERE].iter().any(|part| finding.why.contains(part));
+                    [again::OCCUPIED, again::BEFORE, ELSEWHERE].iter().any(|part| finding.why.contains(part));
                 let its = shelf.snapshots.iter().flat_map(|one| &one.attachments);
                 let mut its = its.filter(|dump| dump.name == name);
                 let to = match its.any(|dump| dump.engine.as_deref() == Some("postgres-base")) {
@@ -184,10 +186,37 @@ pub fn next(
     if !commands.is_empty() {
         context.output.note(&format!("for what is missing:\n  {}", commands.join("\n  ")));
     }
+    let commands: String = drill.rehearsals.iter().flat_map(|job| replacing(job, shelf, &reading)).collect();
+    if !commands.is_empty() {
+        context
+            .output
+            .note(&format!("to replace a database by its backup, and LOSE what it has now:{commands}"));
+    }
     if drill.rehearsals.iter().any(|job| job.target == "/") {
         context.output.note("restart this machine, so that all services run with what was restored");
     }
     Ok(())
+}
+
+/// Commands that replace the databases that were in the way of `job`, each on a new line.
+fn replacing(job: &Rehearsal, shelf: &Shelf, reading: &Reading<'_>) -> Vec<String> {
+    let command = |finding: &Finding| {
+        let Some(name) = finding.check.strip_prefix("database ") else {
+            let id = holder(shelf, job, |one| has(reading, one, &finding.what))?;
+            let (target, pattern) = (shell(&job.target), shell(&literal_pattern(&finding.what)));
+            return Some(format!("\n  lifeboat restore {id} --target {target} --verify --include {pattern}"));
+        };
+        let id = holder(shelf, job, |one| has_dump(one, name))?;
+        let to = format!(" --to {}", shell(&file_of(&job.target, &finding.what)));
+        let to = if finding.why == TAKEN { to.as_str() } else { "" };
+        Some(format!("\n  lifeboat database restore {id} {}{to} --replace", shell(name)))
+    };
+    let taken = job.findings.iter().filter(|one| one.why == TAKEN || one.why.starts_with(again::OCCUPIED));
+    taken.filter_map(command).collect()
+}
+
+fn has_dump(snapshot: &Snapshot, name: &str) -> bool {
+    snapshot.attachments.iter().any(|dump| dump.name == name && dump.fault.is_none())
 }
 
 /// The newest snapshot of `job` for which `has` is true.
