@@ -24,7 +24,7 @@ const KEY_BYTES: usize = 32;
 /// How often a key file is read that another process may be writing.
 const KEY_TRIES: u32 = 10;
 
-/// The one action that a link allows.
+/// The action that a link allows. One that approves may refuse instead.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Grant {
     pub run: String,

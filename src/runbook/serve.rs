@@ -27,13 +27,14 @@ use crate::runbook::error::RunbookError;
 use crate::runbook::link::{Grant, Links};
 use crate::runbook::record::{Answer, Deed, Mode};
 use crate::runbook::runs::Runs;
-use crate::runbook::state::RunState;
+use crate::runbook::state::{RunState, StepState};
 use crate::store::place::percent_decode;
 use crate::text::html::{escape as html, page as whole_page};
 
 const BODY_MAX_BYTES: usize = 128 << 10;
 /// How long a request may take to arrive.
 const REQUEST_LIMIT: Duration = Duration::from_secs(20);
+const STEPS_SHOWN_MAX: usize = 3;
 const CONNECTIONS_MAX: usize = 64;
 /// The time between two checks for an interrupt.
 const INTERRUPT_EVERY: Duration = Duration::from_millis(200);
@@ -103,23 +104,34 @@ async fn answer(
             ),
         });
     };
+    let mut refuses = false;
     let note = match parts.method {
         Method::GET | Method::HEAD => None,
         Method::POST => match Limited::new(body, BODY_MAX_BYTES).collect().await {
-            Ok(body) => Some(note_of(&body.to_bytes())),
+            Ok(body) => {
+                let body = body.to_bytes();
+                refuses = body.split(|byte| *byte == b'&').any(|field| field == b"refuse=");
+                Some(note_of(&body))
+            }
             Err(_) => return Ok(page(StatusCode::PAYLOAD_TOO_LARGE, "That is too long", "")),
         },
         _ => return Ok(page(StatusCode::METHOD_NOT_ALLOWED, "Not supported", "")),
     };
     // Reading a journal and writing an answer may block.
-    let worked = tokio::task::spawn_blocking(move || handle(&context, &token, note)).await;
+    let worked = tokio::task::spawn_blocking(move || handle(&context, &token, note, refuses)).await;
     Ok(worked.unwrap_or_else(|_| page(StatusCode::INTERNAL_SERVER_ERROR, "Something went wrong", "")))
 }
 
-/// Shows the action of a link, or executes it if `note` is given.
-fn handle(context: &Context, token: &str, note: Option<Option<String>>) -> Response<Full<Bytes>> {
+/// Shows the action of a link, or executes it if `note` is given. A link that may approve may refuse, too.
+fn handle(
+    context: &Context,
+    token: &str,
+    note: Option<Option<String>>,
+    refuses: bool,
+) -> Response<Full<Bytes>> {
     let now = context.clock.now();
     let grant = match context.links.read(token, now) {
+        Ok(grant) if refuses && grant.deed == Deed::Approve => Grant { deed: Deed::Refuse, ..grant },
         Ok(grant) => grant,
         Err(error) => {
             let advice = "<p>Ask for a new one, or answer with <code>lifeboat runbook</code>.</p>";
@@ -176,21 +188,47 @@ fn form(grant: &Grant, state: &RunState) -> Response<Full<Bytes>> {
         Deed::Abort => "End the run".to_owned(),
         _ => "Acknowledge".to_owned(),
     };
+    let refuse =
+        if grant.deed == Deed::Approve { "&emsp;<button name=\"refuse\">Refuse</button>" } else { "" };
     let drill = if state.header.mode == Mode::Drill { "<p><b>This is a drill.</b></p>" } else { "" };
     let body = format!(
-        "{drill}<h2>{}</h2><pre>{}</pre>\
+        "{drill}<p style=\"white-space:pre-wrap\">{}</p>{}\
          <form method=\"post\"><p><label>Remarks<br><textarea name=\"note\" rows=\"4\" cols=\"60\" \
-         maxlength=\"{NOTE_MAX_CHARS}\"></textarea></label></p><p><button>{}</button></p></form>\
+         maxlength=\"{NOTE_MAX_CHARS}\"></textarea></label></p><p><button>{}</button>{refuse}</p></form>\
          <p>You are {}. Runbook {}, run {}, step {}.</p>",
-        html(title),
         html(question),
+        evidence(state),
         html(&button),
         html(&grant.who),
         html(&state.header.runbook),
         html(&grant.run),
         html(&grant.step),
     );
-    page(StatusCode::OK, &button, &body)
+    page(StatusCode::OK, title, &format!("<div style=\"overflow-wrap:anywhere\">{body}</div>"))
+}
+
+/// The last steps that have ended, with people's answers and the summaries of rescues. The output of
+/// programs is left out, because a link needs no key.
+fn evidence(state: &RunState) -> String {
+    let item = |step: &StepState| {
+        let by = step.by.as_ref().map(|by| format!(" ({by})")).unwrap_or_default();
+        let answers = step.asked.iter().flat_map(|asked| &asked.answers);
+        let said = answers.flat_map(|answer| [answer.value.as_deref(), answer.note.as_deref()]).flatten();
+        let summary = step.output["summary"].as_str().filter(|_| step.kind == "rescue");
+        let lines: Vec<String> = said.chain(summary).map(html).collect();
+        format!(
+            "<p><b>{}</b>: {}{}<br>{}</p>",
+            html(&step.title),
+            step.progress.as_str(),
+            html(&by),
+            lines.join("<br>")
+        )
+    };
+    let steps = state.order.iter().filter_map(|path| state.steps.get(path));
+    let items: Vec<String> =
+        steps.filter(|step| step.ended.is_some() && !step.title.is_empty()).map(item).collect();
+    let last = items[items.len().saturating_sub(STEPS_SHOWN_MAX)..].concat();
+    if last.is_empty() { last } else { format!("<h2>Before this step</h2>{last}") }
 }
 
 /// The note from the form: `note=…`, as browsers send it; none for anything else.

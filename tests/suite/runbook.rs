@@ -314,6 +314,21 @@ fn a_link_answers_once_by_its_button_and_not_by_being_looked_at() {
     assert_eq!(state.steps["leave"].by.as_deref(), Some("alice"));
     let note = state.steps["leave"].asked.as_ref().unwrap().answers[0].note.clone();
     assert_eq!(note.as_deref(), Some("not \"too\" late"));
+    // The page of an approval has the evidence of earlier steps, and can refuse, too.
+    let look = "[[step]]\nid = 'look'\nkind = 'manual'\ninstruction = 'Look'\ntimeout = '1h'\n";
+    site.write("witness", &format!("{look}{TWO_STEPS}"));
+    assert_eq!(site.run(&["runbook", "run", "witness", "--no-wait"]).status, Some(13));
+    let path_of = |step: &str| {
+        let links = site.json(&["runbook", "link", "latest", step, "--for", "bob", "--json"]);
+        links["links"][0]["url"].as_str().unwrap().replace(&format!("http://{address}"), "")
+    };
+    ask(&address, "POST", &path_of("look"), "note=all+%3Cburnt%3E");
+    assert_eq!(site.run(&["runbook", "resume", "--no-wait"]).status, Some(13));
+    let page = ask(&address, "GET", &path_of("leave"), "");
+    assert!(page.contains("all &lt;burnt&gt;") && page.contains("name=\"refuse\">Refuse<"), "{page}");
+    assert!(ask(&address, "POST", &path_of("leave"), "note=&refuse=").contains("bob refused"));
+    assert_ne!(site.run(&["runbook", "resume", "--no-wait"]).status, Some(0));
+    assert_eq!(site.effects(), ["first", "second", "first"]);
     server.kill().unwrap();
     server.wait().unwrap();
 }
