@@ -109,7 +109,7 @@ pub const PG_SHOP: &str = "
     CREATE TABLE counted(moves int); INSERT INTO counted VALUES (0);
     CREATE TABLE \"odd \"\"name\"(x bytea); INSERT INTO \"odd \"\"name\"
         SELECT decode(repeat('ab', 3000), 'hex') FROM generate_series(1, 500);";
-const PG_MOVE: &str =
+pub const PG_MOVE: &str =
     "BEGIN; UPDATE account SET balance = balance - 7 WHERE id = 1 + (SELECT moves FROM counted) % 40;
     UPDATE account SET balance = balance + 7 WHERE id = 50; UPDATE counted SET moves = moves + 1;
     INSERT INTO moved(amount) VALUES (7); COMMIT;\n";

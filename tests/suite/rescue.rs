@@ -14,7 +14,7 @@ use crate::databases::{
 };
 use crate::program::{Run, Sandbox, finish};
 use crate::runbook::Site;
-use crate::servers::{Server, are_there, find, succeed};
+use crate::servers::{Server, Writer, are_there, find, succeed};
 use crate::world::{World, assert_same, make_sample, noise, this_machine, wait_for};
 
 /// The site before it is lost: web1 with files and mail, db1 with a PostgreSQL and a SQLite file.
@@ -518,6 +518,13 @@ fn a_lost_site_is_back_and_compared_after_two_commands() {
     );
     let socket = maria.dir.join("s");
     lost.add_job("wiki", "db1", &format!("engine = 'mariadb'\nuser = 'root'\nsocket = {socket:?}"));
+    let mut writers = [
+        Writer::start(databases::psql(&lost.server.dir, "shop"), databases::PG_MOVE),
+        Writer::start(databases::mariadb(&maria.dir), "UPDATE wiki.page SET text = UUID() WHERE id = 2;\n"),
+    ];
+    lost.site.ok(&["backup", "--all"]);
+    assert!(writers.iter_mut().all(Writer::is_writing));
+    drop(writers);
     let run = lost.run(&["config", "publish"]);
     assert_eq!(run.status, Some(0), "{run:?}");
     let before = sums(&lost.server, &lost.path("data/app.db"));
@@ -579,6 +586,24 @@ fn the_starter_for_a_lost_site_brings_all_of_it_back_and_reports_what_was_compar
     }
     let told = lost.site.told();
     assert!(told.contains("3 jobs restored, and everything") && !told.contains("NOT everything"), "{told}");
+}
+
+#[test]
+fn the_starters_for_an_attack_and_for_one_host_bring_back_what_was_there() {
+    let Some(lost) = Lost::new() else { return };
+    let before = sums(&lost.server, &lost.path("data/app.db"));
+    let file = lost.path("etc/lifeboat.toml");
+    let more = "[contact.security]\nchannels = 'book'\n[contact.staff]\nchannels = 'book'\n";
+    fs::write(&file, fs::read_to_string(&file).unwrap() + more).unwrap();
+    let target = |name: &str| format!("target={}", lost.path(name).display());
+    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    carry_out(&lost, "ransomware", &[&target("new"), "before=2099-01-01"]);
+    lost.assert_back(&before);
+    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    fs::remove_dir_all(lost.path("new/db1")).unwrap();
+    fs::remove_dir_all(lost.path("state")).unwrap();
+    carry_out(&lost, "one-host", &[&target("new/db1"), "host=db1"]);
+    lost.assert_back(&before);
 }
 
 #[test]
