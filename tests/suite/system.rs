@@ -246,3 +246,13 @@ fn a_hostile_state_breaks_neither_terminal_nor_page() {
         assert!(format == "text" || !run.stdout.contains("<script>"));
     }
 }
+
+#[test]
+fn a_system_backup_without_the_disks_that_it_runs_from_is_partial() {
+    let script = r#"mkdir bin; ln -s /bin/false bin/lsblk; mount --bind bin /usr/local/sbin
+        printf '#!/bin/sh\ncat %s/mounts' "$PWD" > bin/findmnt; chmod +x bin/findmnt
+        echo '{"filesystems": [{"target": "/", "source": "/dev/sda1", "fstype": "ext4"}]}' > mounts
+        $1 backup --system 2> told && exit 1; [ $? = 3 ]; grep 'cannot be rebuilt' told
+        sed -i s,/dev/sda1,overlay, mounts; $1 backup --system"#;
+    crate::restoring::in_namespace(&World::new(), script);
+}

@@ -5,7 +5,7 @@ use crate::repo::attachment::{
     AttachedFile, Attachment, ContributeError, Contributor, KIND_SYSTEM, Necessity, Sink,
 };
 use crate::system::capture::{Options, capture};
-use crate::system::model::{DIRECTORY, FILE_NAME, SCHEMA};
+use crate::system::model::{DIRECTORY, FILE_NAME, Outcome, SCHEMA};
 
 /// Captures the system when it is called, and writes the document and the files to the snapshot.
 pub struct SystemContributor {
@@ -49,6 +49,16 @@ impl Contributor for SystemContributor {
             for warning in &report.warnings {
                 sink.warn(&format!("system state, {}: {warning}", report.name));
             }
+        }
+        let is_unknown = state
+            .collectors
+            .iter()
+            .any(|one| one.name == "storage" && matches!(one.outcome, Outcome::Failed | Outcome::TimedOut));
+        // A container has no disks of its own.
+        let is_on_disk =
+            state.storage.mounts.iter().any(|one| one.target == "/" && one.source.starts_with("/dev/"));
+        if is_unknown || is_on_disk && state.storage.devices.is_empty() {
+            sink.lack("the disks were not captured, so the machine cannot be rebuilt from this snapshot");
         }
         let document = state.to_json().map_err(|error| failed(error.to_string()))?;
         attachment.details.insert("os".to_owned(), state.host.os.title.clone());
