@@ -143,11 +143,12 @@ pub fn judge(
     new: Option<&str>,
 ) -> (Severity, &'static str) {
     // A larger device does no harm.
-    if plain == "storage.devices.size_bytes"
+    let sizes = ["size_bytes", "content.size_bytes", "content.last_sector", "content.inodes"];
+    if plain.strip_prefix("storage.devices.").is_some_and(|field| sizes.contains(&field))
         && let (Some(Ok(old)), Some(Ok(new))) = (old.map(str::parse::<u64>), new.map(str::parse::<u64>))
         && new > old
     {
-        return (Minor, "The device is longer than it was; what was captured fits.");
+        return (Minor, "Expected on a larger disk: what was captured fits.");
     }
     let fits = |rule: &&Rule| is_below(plain, rule.0) && rule.1.is_none_or(|wanted| wanted == kind);
     let rule = RULES.iter().find(fits);

@@ -16,6 +16,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::Serialize;
 
 use crate::system::diff::flatten::{Item, flatten};
+use crate::system::model::storage::content::Content;
+use crate::system::model::storage::{Device, DeviceKind, Disk};
 use crate::system::model::{ModelError, Outcome, SystemState};
 
 pub const SCHEMA: &str = "lifeboat.system-diff/1";
@@ -115,6 +117,7 @@ pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result
     let is_whole = old.root == "/" && new.root == "/" || old.root.is_empty() || new.root.is_empty();
     let mut changes = Vec::new();
     let unknown = unknown_sections(old, new, names, &mut changes);
+    let new = &with_old_disks(old, new.clone(), &mut changes);
     let (old_items, new_items) = (flatten(&old.to_value()?), flatten(&new.to_value()?));
     let paths: BTreeSet<&String> = old_items.keys().chain(new_items.keys()).collect();
     let mut covered: Option<String> = None;
@@ -162,6 +165,37 @@ pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result
     };
     found.count();
     Ok(found)
+}
+
+/// Reports each disk of `new` that has the partition table of a missing one, as after a rebuild. It gets the
+/// identity of that disk, so that their contents are compared.
+fn with_old_disks(old: &SystemState, mut new: SystemState, changes: &mut Vec<Change>) -> SystemState {
+    let table = |device: &Device| match &device.content {
+        Some(Content::PartitionTable(table)) => table.uuid.clone(),
+        _ => None,
+    };
+    let lacks = |state: &SystemState, key: &str| state.storage.devices.iter().all(|one| one.key != key);
+    for lost in &old.storage.devices {
+        let is_lost = table(lost).is_some() && lacks(&new, &lost.key);
+        let replaces = |one: &&mut Device| is_lost && table(one) == table(lost) && lacks(old, &one.key);
+        let Some(found) = new.storage.devices.iter_mut().find(replaces) else { continue };
+        let (DeviceKind::Disk(was), DeviceKind::Disk(is)) = (&lost.kind, &mut found.kind) else { continue };
+        *is = Disk { has_grub: is.has_grub, logical_sector_bytes: is.logical_sector_bytes, ..was.clone() };
+        let key = std::mem::replace(&mut found.key, lost.key.clone());
+        let parents = new.storage.devices.iter_mut().flat_map(|one| &mut one.parents);
+        let names = parents.chain(new.boot.loaders.iter_mut().flat_map(|one| &mut one.disks));
+        names.filter(|name| **name == key).for_each(|name| name.clone_from(&lost.key));
+        changes.push(Change {
+            section: "storage".to_owned(),
+            path: format!("storage.devices[{}]", lost.key),
+            change: ChangeKind::Changed,
+            severity: Severity::Info,
+            old: Some(lost.key.clone()),
+            new: Some(key),
+            meaning: "Expected after a rebuild: another disk has this partition table.",
+        });
+    }
+    new
 }
 
 fn section_of(path: &str) -> &str {

@@ -202,3 +202,15 @@ fn a_directory_is_not_blamed_for_what_only_a_running_system_tells() {
     new.accounts.users.remove(0);
     assert!(paths(&old, &new).iter().any(|path| path.starts_with("accounts.users[")));
 }
+
+#[test]
+fn the_new_disk_of_a_rebuilt_machine_is_expected_and_a_missing_boot_loader_is_not() {
+    let text = full().to_string().replace("0x5", "0x6").replace("\"S1\"", "\"S2\"");
+    let mut new: Value = serde_json::from_str(&text).unwrap();
+    new["storage"]["devices"][0]["content"]["last_sector"] = json!(1u64 << 40);
+    let changes = |new: &Value| diff(&state(&full()), &state(new), ("a", "b")).unwrap().changes;
+    let found = changes(&new);
+    assert!(found.len() == 2 && found.iter().all(|one| one.meaning.starts_with("Expected")), "{found:?}");
+    new["storage"]["devices"][0]["kind"]["has_grub"] = json!(false);
+    assert_eq!(changes(&new)[0].severity, Severity::Critical);
+}
