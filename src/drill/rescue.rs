@@ -28,6 +28,7 @@ use crate::drill::rescues::{Loading, Rescue};
 use crate::plan::apply::Options;
 use crate::plan::apply::record::RunRecord;
 use crate::plan::artefact::{Plan, Step, Work};
+use crate::plan::build::forecast::UNVERIFIED;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::PlanFile;
 use crate::plan::files::reading;
@@ -223,7 +224,11 @@ fn built(
 ) -> Result<Option<Plan>, DrillError> {
     while file.component.values().any(|component| component.kind != "command") {
         match context.plan(&file, source) {
-            Ok(plan) => return Ok(Some(plan)),
+            Ok(mut plan) => {
+                // A rescue makes its own comparison, and reports what that leaves out.
+                plan.forecast.warnings.retain(|warning| !warning.starts_with(UNVERIFIED));
+                return Ok(Some(plan));
+            }
             Err(PlanError::Component { component, why }) if component.starts_with(DATABASE) => {
                 let Some(left_out) = file.component.remove(&component) else { break };
                 let name = left_out.only.first().cloned().unwrap_or(component);

@@ -37,6 +37,9 @@ pub fn report(plan: &Plan, whole: bool) -> Report {
         fact("Cold storage", cold(forecast));
     }
     fact("Expected", estimate(&forecast.total));
+    if !whole {
+        fact("Long lines", format!("are cut; `lifeboat plan show {} --whole` has them", plan.short()));
+    }
     report.more(Body::Pairs(facts));
     let warnings = forecast.warnings.iter().map(|warning| format!("warning: {warning}"));
     let judgements: Vec<String> = judgements(forecast).into_iter().chain(warnings).collect();
@@ -52,6 +55,13 @@ pub fn report(plan: &Plan, whole: bool) -> Report {
     }
     report.add("Timeline", timeline(plan));
     report
+}
+
+/// The plan as a page. On paper, its lines need smaller type, and a component may fill several sheets.
+pub fn html(plan: &Plan, whole: bool) -> String {
+    let style = "pre{overflow-wrap:anywhere;break-inside:auto}h2{break-after:avoid}\
+        @media print{pre{font-size:9.5px}table{font-size:11px}}</style>";
+    report(plan, whole).html().replacen("</style>", style, 1)
 }
 
 /// Start and end of each step, sorted by time.
@@ -77,7 +87,8 @@ fn tree(plan: &Plan, part: &Part, whole: bool) -> Vec<String> {
         let is_last = number + 1 == steps.len();
         let (branch, below) = if is_last { ("└─", "  ") } else { ("├─", "│ ") };
         let time = plan.forecast.steps.get(&step.id).map(estimate).unwrap_or_default();
-        text.push(format!("{branch} {}: {}  [{time}]", step.id, step.title));
+        text.push(format!("{branch} {}", step.title));
+        text.push(format!("{below}    {}, {time}", step.id));
         let details = lines(step, &plan.content.target.root);
         let details = details.into_iter().map(|line| if whole { line } else { folded(&line) });
         text.extend(details.map(|line| format!("{below}    {line}")));
@@ -92,7 +103,7 @@ fn folded(line: &str) -> String {
         None if first.len() == line.len() => line.to_owned(),
         cut => {
             let (kept, all) = (&first[..cut.map_or(first.len(), |(end, _)| end)], line.split_whitespace());
-            format!("{kept}… ({}; --whole shows all)", format::counted(all.count() as u64, "word", "words"))
+            format!("{kept}… ({})", format::counted(all.count() as u64, "word", "words"))
         }
     }
 }

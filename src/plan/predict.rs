@@ -132,7 +132,11 @@ pub fn play(steps: &[Step], seconds: &[f64], parallel: usize) -> Vec<(f64, f64)>
     for _ in 0..steps.len() {
         // Of the steps whose needs are done, the one that can begin first; in a tie, the plan's order.
         let ready = |number: usize| {
-            let needs = steps[number].needs.iter().filter_map(|id| numbers.get(id.as_str()));
+            let needs = steps[number]
+                .needs
+                .iter()
+                .chain(&steps[number].after)
+                .filter_map(|id| numbers.get(id.as_str()));
             needs
                 .map(|need| times[*need].map(|(_, end)| end))
                 .try_fold(0.0, |latest: f64, end| Some(latest.max(end?)))
@@ -259,6 +263,8 @@ mod tests {
         let all = total(&steps, &estimates, 2, &|_| true);
         assert_eq!((all.low_seconds, all.expected_seconds, all.high_seconds), (6.0, 12.0, 24.0));
         assert_eq!(total(&steps, &estimates, 2, &|step| step.id == "a").expected_seconds, 2.0);
+        let steps = [step("a", &[]), Step { after: vec!["a".into()], ..step("b", &[]) }];
+        assert_eq!(total(&steps, &estimates, 2, &|_| true).expected_seconds, 12.0);
     }
 
     #[test]

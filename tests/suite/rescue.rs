@@ -122,6 +122,8 @@ fn one_command_brings_every_job_of_every_host_back_and_says_what_it_compared() {
         assert!(format!("{}{}", shown.stdout, shown.stderr).contains(part), "{part}: {shown:?}");
     }
     assert!(!target.exists());
+    let page = lost.site.ok(&["plan", "show", "--format", "html"]).stdout;
+    assert!(page.contains("h2{break-after:avoid}") && !page.contains("no check verifies"), "{page}");
     let refused = lost.run(&words);
     assert_eq!(refused.status, Some(13), "{refused:?}");
     assert!(refused.stderr.contains(&format!("--confirm {}", this_machine())), "{refused:?}");

@@ -15,6 +15,8 @@ use crate::restore::source::{PackRef, Source as _};
 use crate::store::archive::{ArchiveClass, WarmUpSpeed};
 use crate::text::format::counted;
 
+/// The beginning of the warning about components without a check.
+pub const UNVERIFIED: &str = "no check verifies";
 /// Bytes that a short measurement reads.
 const MEASURED_BYTES: u64 = 8 << 20;
 /// A smaller amount says nothing: it comes from a cache, not from the repository.
@@ -185,7 +187,7 @@ fn warnings(content: &Content, missing: Vec<String>, cold: &[WarmUp]) -> Vec<Str
         .map(|part| part.name.as_str())
         .collect();
     if !without.is_empty() {
-        warnings.push(format!("no check verifies {}", without.join(", ")));
+        warnings.push(format!("{UNVERIFIED} {}", without.join(", ")));
     }
     warnings
 }

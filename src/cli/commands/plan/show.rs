@@ -45,7 +45,7 @@ pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
             report.more(explain::timeline(&plan));
             output.text(&report.text(output.width, output.style))
         }
-        Format::Html => output.text(&explain::report(&plan, args.whole).html()),
+        Format::Html => output.text(&explain::html(&plan, args.whole)),
     }
 }
 
