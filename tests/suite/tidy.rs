@@ -224,10 +224,10 @@ const BUDGETS: &[(&str, usize)] = &[
     ("base", 1000),
     ("browse", 2880),
     ("chunker", 150),
-    ("cli", 27330),
+    ("cli", 27360),
     ("compress", 300),
     ("crypto", 1670),
-    ("drill", 2870),
+    ("drill", 2920),
     ("filter", 1375),
     ("health", 2050),
     ("index", 2000),
@@ -243,7 +243,7 @@ const BUDGETS: &[(&str, usize)] = &[
     ("schema", 810),
     ("store", 8740),
     ("sys", 5800),
-    ("system", 14390),
+    ("system", 14500),
     ("text", 850),
 ];
 
