@@ -28,6 +28,7 @@ use crate::drill::rescues::{Loading, Rescue};
 use crate::plan::apply::Options;
 use crate::plan::apply::record::RunRecord;
 use crate::plan::artefact::{Plan, Step, Work};
+use crate::plan::build::forecast::UNVERIFIED;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::PlanFile;
 use crate::plan::files::reading;
@@ -99,9 +100,14 @@ pub fn prepare(
             lost.extend(used.paths.into_iter().map(|path| (id, path)));
         }
         let ids = || making.parts.iter().map(|(_, part)| part.id).chain(older.iter().map(|part| part.id));
-        for (file, job) in used {
+        for (file, kept) in used {
             lost.extend(used::paths(&file, root).iter().flat_map(|path| ids().map(|id| (id, path.clone()))));
-            found.iter_mut().filter(|one| one.name == job).for_each(|one| one.leave(file.clone()));
+            let Some(job) = found.iter_mut().find(|one| one.name == kept.job) else { continue };
+            let below = file.strip_prefix(job.target.trim_end_matches('/')).unwrap_or(&file);
+            match &kept.fails {
+                Some(check) => job.find(Verdict::Partial, check, below, used::TAKEN),
+                None => job.leave(file),
+            }
         }
         plan = making.plan(context, &older, &lost, &mut found)?;
     }
@@ -218,7 +224,11 @@ fn built(
 ) -> Result<Option<Plan>, DrillError> {
     while file.component.values().any(|component| component.kind != "command") {
         match context.plan(&file, source) {
-            Ok(plan) => return Ok(Some(plan)),
+            Ok(mut plan) => {
+                // A rescue makes its own comparison, and reports what that leaves out.
+                plan.forecast.warnings.retain(|warning| !warning.starts_with(UNVERIFIED));
+                return Ok(Some(plan));
+            }
             Err(PlanError::Component { component, why }) if component.starts_with(DATABASE) => {
                 let Some(left_out) = file.component.remove(&component) else { break };
                 let name = left_out.only.first().cloned().unwrap_or(component);

@@ -23,6 +23,8 @@ use crate::system::rebuild::rewrite::Rewrite;
 
 /// The beginning of the paths of an action's temporary files and mounts.
 pub const SCRATCH: &str = "/run/lifeboat-";
+/// The longest command line in an error message.
+const BRIEF_MAX_BYTES: usize = 60;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -58,6 +60,17 @@ pub struct Action {
     /// Ids of the actions that must have ended before, even if they failed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub fallback: Option<Fallback>,
+}
+
+/// Commands that replace those of an action if an earlier one has failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Fallback {
+    /// The id of that action, which is among `after`.
+    pub without: String,
+    pub commands: Vec<CommandLine>,
 }
 
 impl Action {
@@ -81,7 +94,14 @@ impl Action {
             release: Vec::new(),
             needs: Vec::new(),
             after: Vec::new(),
+            fallback: None,
         }
+    }
+
+    /// The action to run instead of this one, given the ids for which `has_failed` is true.
+    pub fn instead(&self, has_failed: impl Fn(&str) -> bool) -> Option<Action> {
+        let fallback = self.fallback.as_ref().filter(|fallback| has_failed(&fallback.without))?;
+        Some(Action { operation: fallback.commands.clone().into(), ..self.clone() })
     }
 }
 
@@ -323,6 +343,25 @@ impl CommandLine {
     pub fn accepts(mut self, statuses: &[i32]) -> Self {
         self.accept = statuses.to_vec();
         self
+    }
+
+    /// Names the command in an error message. A long command line would hide the reason.
+    fn brief(&self) -> String {
+        let line = CommandLine::new(&self.argv).display();
+        match self.argv.first() {
+            Some(program) if line.len() > BRIEF_MAX_BYTES || line.contains('\n') => program.clone(),
+            _ => line,
+        }
+    }
+
+    /// Says why the command failed. Our own scripts, which name themselves `sh`, print their reason.
+    pub fn failure(&self, finished: &Finished) -> String {
+        let is_ours = matches!(&self.argv[..], [_, flag, _, name, ..] if flag == "-c" && name == "sh");
+        let has_exited = finished.cut.is_none() && matches!(finished.ending, Ending::Exited(_));
+        match finished.stderr_tail.trim() {
+            reason if is_ours && has_exited && !reason.is_empty() => reason.to_owned(),
+            _ => format!("{} {}", self.brief(), finished.describe()),
+        }
     }
 
     /// The command as typed in a shell; secrets and dumps are named, not shown.

@@ -4,7 +4,7 @@ use crate::databases::{
     MARIADB_PROGRAMS, PG_PROGRAMS, configure, mariadb_ask, mariadb_new, pg_ask, pg_new, run, text,
 };
 use crate::servers::{are_there, directory};
-use crate::world::World;
+use crate::world::{World, this_machine};
 
 /// The settings of databases, of roles, and of roles in databases.
 const SETTINGS: &str = "SELECT string_agg(concat_ws(' ', datname, rolname, setconfig), '; ' \
@@ -13,6 +13,8 @@ const SETTINGS: &str = "SELECT string_agg(concat_ws(' ', datname, rolname, setco
 const DATABASES: &str = "SELECT string_agg(concat_ws(' ', datname, datistemplate, datconnlimit, \
     (SELECT array_agg(acl::text ORDER BY acl::text) FROM unnest(datacl) acl), \
     shobj_description(oid, 'pg_database')), '; ' ORDER BY datname) FROM pg_database WHERE datallowconn";
+const PLAN: &str = "schema = 'lifeboat.plan-file/1'\nname = 'load'\n[target]\nkind = 'running-system'\n\
+    root = '/'\n[component.all]\nkind = 'databases'\n";
 
 #[test]
 fn templates_and_settings_of_a_postgres_server_come_back_and_what_cannot_is_named() {
@@ -95,6 +97,20 @@ fn databases_in_tablespaces_are_loaded_beside_their_own_server() {
     assert!(restored.stderr.contains("default tablespace instead"), "{restored:?}");
     assert_eq!(pg_ask(&two.dir, "wiki", "SELECT x FROM t"), "7");
     assert_eq!(pg_ask(&two.dir, "shop", "SELECT x FROM t"), "8");
+    // A rescue and a plan load into the server of the dump, where a file is in the directory's place by now.
+    std::fs::write(world.path("plan.toml"), PLAN).unwrap();
+    for words in [["rescue", "--target", "new"], ["plan", "apply", "plan.toml"]] {
+        for what in ["DATABASE wiki", "DATABASE shop", "TABLESPACE IF EXISTS fast"] {
+            pg_ask(&one.dir, "postgres", &format!("DROP {what}"));
+        }
+        let _ = std::fs::remove_dir(&space);
+        std::fs::write(&space, "").unwrap();
+        let loaded = run(&world, &[&words[..], &["--confirm", &this_machine()]].concat());
+        assert_ne!(loaded.status, Some(0), "{loaded:?}");
+        assert!(loaded.stderr.contains("default tablespace instead"), "{loaded:?}");
+        assert_eq!(pg_ask(&one.dir, "wiki", "SELECT x FROM t"), "7");
+        assert_eq!(pg_ask(&one.dir, "shop", "SELECT x FROM t"), "8");
+    }
     // One table out of a dump, as the manual says.
     let dump = run(&world, &["cat", "latest:/.lifeboat/databases/main/shop.dump"]);
     assert!(dump.status == Some(0) && dump.stdout.starts_with("PGDMP"), "{:?}", dump.status);
@@ -121,4 +137,31 @@ fn a_view_whose_definer_lacks_a_right_makes_a_mariadb_dump_partial() {
     assert!(partial.stderr.contains("does not exist: broken\n"), "{partial:?}");
     ask("GRANT SELECT, SHOW VIEW ON shop.* TO weak@localhost");
     assert_eq!(run(&world, &["backup", "db"]).status, Some(0));
+}
+
+#[test]
+fn a_base_backup_needs_room_and_is_repeated_over_its_own_leftovers_only() {
+    if !are_there(PG_PROGRAMS) {
+        return;
+    }
+    let world = World::new();
+    let server = pg_new(&world.path("one"));
+    configure(
+        &world,
+        &format!("engine = 'postgres'\nmethod = 'base'\nsocket = {:?}\nuser = 'postgres'", server.dir),
+    );
+    assert_eq!(run(&world, &["backup", "db"]).status, Some(0));
+    // Each of the two programs fails once, after it has done its work.
+    let script = r#"set -x; mkdir new bin; mount -t tmpfs -o size=4m none new
+        load="$1 database restore latest main --to new"
+        $load 2> told && exit 1; grep 'no room in new' told; [ -z "$(ls -A new)" ]
+        mount -o remount,size=200m new
+        for program in tar mv; do
+            printf '#!/bin/sh\n/bin/%s "$@"; exit 1' $program > bin/$program; chmod +x bin/$program
+            PATH=$PWD/bin:$PATH $load && exit 1; [ ! -e new/PG_VERSION ]; rm bin/$program
+        done
+        [ -d new/base ]; touch new/mine; $load && exit 1; rm new/mine
+        $load; [ ! -e new/.lifeboat-restore ]
+        $load && exit 1; ls new/PG_VERSION new/global/pg_control"#;
+    crate::restoring::in_namespace(&world, script);
 }

@@ -14,7 +14,7 @@ use crate::databases::{
 };
 use crate::program::{Run, Sandbox, finish};
 use crate::runbook::Site;
-use crate::servers::{Server, are_there, find, succeed};
+use crate::servers::{Server, Writer, are_there, find, succeed};
 use crate::world::{World, assert_same, make_sample, noise, this_machine, wait_for};
 
 /// The site before it is lost: web1 with files and mail, db1 with a PostgreSQL and a SQLite file.
@@ -122,6 +122,8 @@ fn one_command_brings_every_job_of_every_host_back_and_says_what_it_compared() {
         assert!(format!("{}{}", shown.stdout, shown.stderr).contains(part), "{part}: {shown:?}");
     }
     assert!(!target.exists());
+    let page = lost.site.ok(&["plan", "show", "--format", "html"]).stdout;
+    assert!(page.contains("h2{break-after:avoid}") && !page.contains("no check verifies"), "{page}");
     let refused = lost.run(&words);
     assert_eq!(refused.status, Some(13), "{refused:?}");
     assert!(refused.stderr.contains(&format!("--confirm {}", this_machine())), "{refused:?}");
@@ -257,6 +259,8 @@ fn a_rescue_that_is_repeated_once_a_server_is_up_keeps_what_it_loaded_before() {
     let run = lost.run(&words);
     assert_eq!(run.status, Some(3), "{run:?}");
     assert!(run.stdout.contains("1 of 2 jobs failed: db1/wiki"), "{run:?}");
+    let told = format!("{}{}", run.stdout, run.stderr);
+    assert!(told.contains("ERROR 2002") && !told.contains("--batch"), "the reason alone: {told}");
     let maria = mariadb_start(&dir);
     for again in [&["main of db1/shop"][..], &["main of db1/shop", "wiki of db1/wiki"]] {
         let run = lost.run(&words);
@@ -322,7 +326,7 @@ fn files_that_are_overwritten_are_named_before_anything_happens() {
 }
 
 #[test]
-fn a_newer_database_file_is_named_and_replaced_only_with_consent() {
+fn a_newer_database_file_stays_until_the_command_that_is_shown_replaces_it() {
     if !are_there(&["sqlite3"]) {
         return;
     }
@@ -335,11 +339,13 @@ fn a_newer_database_file_is_named_and_replaced_only_with_consent() {
     fs::create_dir(world.path("data")).unwrap();
     let file = world.path("data/app.db");
     ask(&file, "CREATE TABLE t(a); INSERT INTO t VALUES (1)");
+    // There is no dump of this one.
+    fs::copy(&file, world.path("data/plain.db")).unwrap();
     fs::write(
         world.path("lifeboat.toml"),
         format!(
             "[defaults]\nhost = 'web1'\n[repository.main]\nurl = {:?}\n\
-             [job.all]\nsources = {:?}\nexclude = '*.db'\n\
+             [job.all]\nsources = {:?}\nexclude = 'app.db'\n\
              [[job.all.database]]\nname = 'file'\nengine = 'sqlite'\npath = {file:?}\n",
             world.path("repo"),
             world.path("data"),
@@ -349,19 +355,48 @@ fn a_newer_database_file_is_named_and_replaced_only_with_consent() {
     assert_eq!(databases::run(&world, &["backup", "all"]).status, Some(0));
     let target = world.path("new");
     let there = target.join(file.strip_prefix("/").unwrap());
-    fs::create_dir_all(there.parent().unwrap()).unwrap();
-    ask(&there, "CREATE TABLE t(a); INSERT INTO t VALUES (1), (2)");
-    let words = ["rescue", "--target", text(&target)];
-    let shown = databases::run(&world, &[&words[..], &["--dry-run"]].concat());
-    assert!(shown.stdout.contains(&format!("OVERWRITES {}", there.display())), "{shown:?}");
-    let job = shown.stdout.lines().find(|line| line.starts_with("web1/all")).unwrap();
-    assert!(job.ends_with(" 1"), "{shown:?}");
-    let refused = databases::run(&world, &words);
-    assert_eq!(refused.status, Some(13), "{refused:?}");
-    assert_eq!(ask(&there, "SELECT count(*) FROM t"), "2");
-    let run = databases::run(&world, &[&words[..], &["--confirm", &this_machine()]].concat());
-    assert_eq!(run.status, Some(0), "{run:?}");
-    assert_eq!(ask(&there, "SELECT count(*) FROM t"), "1");
+    let files = [there.with_file_name("plain.db"), there];
+    let rescue =
+        || databases::run(&world, &["rescue", "--target", text(&target), "--confirm", &this_machine()]);
+    assert_eq!(rescue().status, Some(0));
+    files.iter().for_each(|file| drop(ask(file, "INSERT INTO t VALUES (2)")));
+    fs::remove_dir_all(world.path("state")).unwrap();
+    let runs = [rescue(), rescue()];
+    for run in &runs {
+        assert_eq!(run.status, Some(3), "{run:?}");
+        assert!(
+            run.stdout.matches("\nKEEPS ").count() == 2 && !run.stdout.contains("\nOVERWRITES"),
+            "{run:?}"
+        );
+    }
+    files.iter().for_each(|file| assert_eq!(ask(file, "SELECT count(*) FROM t"), "2"));
+    replace_as_told(&runs[1], |words| databases::run(&world, words));
+    files.iter().for_each(|file| assert_eq!(ask(file, "SELECT count(*) FROM t"), "1"));
+}
+
+fn replace_as_told(rescue: &Run, run: impl Fn(&[&str]) -> Run) {
+    for line in rescue.stderr.lines().skip_while(|line| !line.contains("LOSE what it has")).skip(1) {
+        let replaced = run(&line.split_whitespace().skip(1).collect::<Vec<_>>());
+        assert_eq!(replaced.status, Some(0), "{line}: {replaced:?}");
+    }
+}
+
+#[test]
+fn a_rescue_after_a_newer_backup_says_what_the_server_has_and_how_to_replace_it() {
+    let Some(lost) = Lost::new() else { return };
+    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    let words = ["rescue", "db1", "--target", "new", "--confirm", &this_machine()];
+    lost.site.ok(&words);
+    let add = || pg_ask(&lost.server.dir, "shop", "UPDATE counted SET moves = moves + 1 RETURNING moves");
+    add();
+    lost.site.ok(&["backup", "shop"]);
+    add();
+    let run = lost.run(&words);
+    assert_eq!((run.status, add().as_str()), (Some(3), "3"), "{run:?}");
+    let told = run.stdout.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(told.contains("the server already has shop, ") && told.contains("an earlier rescue"), "{run:?}");
+    replace_as_told(&run, |words| lost.run(words));
+    assert_eq!(add(), "2");
 }
 
 #[test]
@@ -485,6 +520,13 @@ fn a_lost_site_is_back_and_compared_after_two_commands() {
     );
     let socket = maria.dir.join("s");
     lost.add_job("wiki", "db1", &format!("engine = 'mariadb'\nuser = 'root'\nsocket = {socket:?}"));
+    let mut writers = [
+        Writer::start(databases::psql(&lost.server.dir, "shop"), databases::PG_MOVE),
+        Writer::start(databases::mariadb(&maria.dir), "UPDATE wiki.page SET text = UUID() WHERE id = 2;\n"),
+    ];
+    lost.site.ok(&["backup", "--all"]);
+    assert!(writers.iter_mut().all(Writer::is_writing));
+    drop(writers);
     let run = lost.run(&["config", "publish"]);
     assert_eq!(run.status, Some(0), "{run:?}");
     let before = sums(&lost.server, &lost.path("data/app.db"));
@@ -546,6 +588,24 @@ fn the_starter_for_a_lost_site_brings_all_of_it_back_and_reports_what_was_compar
     }
     let told = lost.site.told();
     assert!(told.contains("3 jobs restored, and everything") && !told.contains("NOT everything"), "{told}");
+}
+
+#[test]
+fn the_starters_for_an_attack_and_for_one_host_bring_back_what_was_there() {
+    let Some(lost) = Lost::new() else { return };
+    let before = sums(&lost.server, &lost.path("data/app.db"));
+    let file = lost.path("etc/lifeboat.toml");
+    let more = "[contact.security]\nchannels = 'book'\n[contact.staff]\nchannels = 'book'\n";
+    fs::write(&file, fs::read_to_string(&file).unwrap() + more).unwrap();
+    let target = |name: &str| format!("target={}", lost.path(name).display());
+    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    carry_out(&lost, "ransomware", &[&target("new"), "before=2099-01-01"]);
+    lost.assert_back(&before);
+    pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
+    fs::remove_dir_all(lost.path("new/db1")).unwrap();
+    fs::remove_dir_all(lost.path("state")).unwrap();
+    carry_out(&lost, "one-host", &[&target("new/db1"), "host=db1"]);
+    lost.assert_back(&before);
 }
 
 #[test]

@@ -19,6 +19,9 @@ use crate::system::database::spec::Engine;
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
 const STAGED_MAX_BYTES: usize = 44;
 
+/// The end of the message about a tablespace that cannot be created.
+pub const WITHOUT_SPACES: &str = "databases are loaded into the server's default tablespace instead";
+
 /// The destination of a restored database. Missing values are taken from the attachment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Target {
@@ -46,8 +49,6 @@ pub struct Target {
     pub snapshot: String,
     /// True if the server was started for this run, so that the addresses in the attachment do not apply.
     pub is_ours: bool,
-    /// True if the tablespaces of the dump could not be created, so that databases are loaded without them.
-    pub lacks_spaces: bool,
     /// The root directory for the commands; the machine's own if `None`.
     pub chroot: Option<String>,
 }
@@ -133,7 +134,7 @@ impl Target {
     /// Fails unless `command`, which reads no input, prints exactly `text`.
     fn must_print(&self, command: &CommandLine, text: &str) -> CommandLine {
         let script = "expected=$1; shift; found=$(\"$@\") || exit 1; [ \"$found\" = \"$expected\" ] || \
-                      { echo \"expected $expected, found $found: $*\" >&2; exit 1; }";
+                      { shift $(($# - 1)); echo \"expected $expected, found $found: $1\" >&2; exit 1; }";
         let words: Vec<&str> = std::iter::once(text).chain(command.argv.iter().map(String::as_str)).collect();
         let mut whole = self.script(script, &words);
         (whole.user, whole.env) = (command.user.clone(), command.env.clone());
