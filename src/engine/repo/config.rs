@@ -318,7 +318,8 @@ impl Config {
                 before: format::rfc3339(time.minus(SECOND)),
             });
         }
-        for folder in ["keys/", "snapshots/", "index/", "packs/"] {
+        // Keys last: they alone may be what an interrupted `init` has left.
+        for folder in ["snapshots/", "index/", "packs/", "keys/"] {
             let objects = client.list(folder).map_err(ConfigError::from)?.len();
             if objects > 0 {
                 return Ok(ConfigError::Missing { location, folder, objects });

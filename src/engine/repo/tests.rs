@@ -113,3 +113,14 @@ fn of_two_claims_that_say_the_same_at_the_same_moment_one_is_refused() {
         assert_eq!(claim(&client).unwrap_err().kind(), ErrorKind::Busy);
     }
 }
+
+#[test]
+fn keys_beside_packs_are_not_taken_for_an_interrupted_init() {
+    let client = Client::new(Arc::new(MemoryStore::new())).unwrap();
+    for name in ["keys/old.age", "packs/00/old"] {
+        client.create(&Key::new(name).unwrap(), Bytes::from("old")).unwrap();
+    }
+    let prompts: Arc<dyn Prompts> = Arc::new(NoPrompts);
+    let refused = init::create(None, &client, &[], "owner", TIME, &prompts).err().unwrap();
+    assert!(refused.to_string().contains("packs/"), "{refused}");
+}
