@@ -7,7 +7,7 @@
 
 use std::ffi::OsString;
 
-use clap::{CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
+use clap::{Args as _, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::cli::commands;
 use crate::cli::global::{GLOBAL_HEADING, GlobalArgs};
@@ -63,7 +63,23 @@ fn brief(command: clap::Command) -> clap::Command {
     command.after_help(format!("{examples}{OPTIONS_ELSEWHERE}")).mut_subcommands(brief)
 }
 
+/// Parses with only the command that seems to be named. Preparing all of them and their help takes several
+/// times as long as the rest of the start.
+fn parse_named(typed: &[OsString]) -> Result<Cli, clap::Error> {
+    let all = Cli::command();
+    let named = typed.iter().skip(1).find_map(|word| all.find_subcommand(word)).cloned();
+    let root =
+        clap::Command::new("lifeboat").version(env!("CARGO_PKG_VERSION")).disable_help_subcommand(true);
+    let mut matches = GlobalArgs::augment_args(root).subcommands(named).try_get_matches_from(typed)?;
+    Cli::from_arg_matches_mut(&mut matches)
+}
+
 pub fn parse(typed: Vec<OsString>) -> Result<Cli, clap::Error> {
+    match parse_named(&typed) {
+        // Help and errors need the whole parser, and so does a value that only looked like a command.
+        Err(error) if error.kind() != clap::error::ErrorKind::DisplayVersion => {}
+        parsed => return parsed,
+    }
     let mut parser = parser();
     let mut matches = parser.try_get_matches_from_mut(typed)?;
     Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut parser))
@@ -218,7 +234,9 @@ mod tests {
     #[test]
     fn global_flags_are_understood_on_either_side_of_the_command() {
         for words in [["lifeboat", "--json", "version"], ["lifeboat", "version", "--json"]] {
-            assert!(Cli::try_parse_from(words).unwrap().global.json);
+            assert!(super::parse_named(&words.map(Into::into)).unwrap().global.json);
         }
+        let cli = super::parse(["lifeboat", "--repo", "prune", "version"].map(Into::into).into()).unwrap();
+        assert!(matches!(cli.command, super::Command::Version(_)), "{cli:?}");
     }
 }
