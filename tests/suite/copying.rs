@@ -380,6 +380,11 @@ fn a_copy_keeps_protection_and_sends_again_what_was_lost_there() {
         let other = Other::new(&world, "other", like);
         other.copied(&[]);
         fs::remove_dir_all(other.place.join("packs")).unwrap();
+        // As if the run had ended before it could protect the copy.
+        fs::remove_dir_all(other.place.join("decisions")).unwrap();
+        if like {
+            fs::remove_dir_all(other.place.join("index")).unwrap();
+        }
         assert_eq!(other.copy(&["latest"]).status, Some(4), "the older ones are still damaged");
         assert_eq!(results(&other.copied(&[])), ["present"; 3]);
         other.assert_sound();

@@ -740,9 +740,12 @@ fn a_sync_brings_nothing_back_that_the_others_have_deleted() {
 
 #[test]
 fn a_sync_brings_back_what_most_replicas_have_lost() {
-    for folders in [&["snapshots"][..], &["packs"], &["index"], &["snapshots", "packs", "index"]] {
+    for folders in
+        [&["snapshots"][..], &["packs"], &["index"], &["decisions"], &["snapshots", "packs", "index"]]
+    {
         let world = Replicated::new();
         world.expect(0, &["backup", "sample"]);
+        world.expect(0, &["protect", "latest"]);
         for (name, folder) in folders.iter().flat_map(|folder| [("a", folder), ("b", folder)]) {
             fs::remove_dir_all(world.path(name).join(folder)).unwrap();
         }
@@ -751,7 +754,7 @@ fn a_sync_brings_back_what_most_replicas_have_lost() {
             assert!(world.expect(4, &["prune"]).stderr.contains("`lifeboat replica sync`"));
             world.expect(0, &["repair", "--dry-run"]);
         }
-        if folders != ["index"] {
+        if folders != ["index"] && folders != ["decisions"] {
             assert!(world.expect(4, &["check"]).stdout.contains("`lifeboat replica sync`"));
             world.lose("identity");
             for command in ["status", "sync"] {
@@ -970,4 +973,18 @@ fn the_only_good_copy_is_not_deleted_with_its_replica() {
     world.expect(0, &["replica", "sync", "--deep"]);
     world.expect(0, &remove);
     world.assert_restores("restored");
+}
+
+#[test]
+fn the_data_of_a_snapshot_whose_record_is_lost_is_not_called_garbage() {
+    let world = Replicated::new();
+    world.expect(0, &["backup", "sample"]);
+    let first = world.objects("c").into_iter().find(|object| object.starts_with("snapshots")).unwrap();
+    world.expect(0, &["backup", "./identity"]);
+    NAMES.iter().for_each(|name| fs::remove_file(world.path(name).join(&first)).unwrap());
+    ["a/packs", "b/packs"].iter().for_each(|name| fs::remove_dir_all(world.path(name)).unwrap());
+    world.expect(6, &["replica", "sync"]);
+    world.expect(4, &["replica", "remove", "c", "--delete-objects"]);
+    world.expect(0, &["replica", "sync", "--from", "c"]);
+    assert_eq!(world.objects("a"), world.objects("c"));
 }

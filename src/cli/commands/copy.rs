@@ -34,8 +34,9 @@ const SHOWN: usize = 10;
 ///
 /// Copies all snapshots, or the given ones, from the repository of --repo to the one of --to. They keep host,
 /// job, tags, times and everything else; only their ids are new. Existing copies are not copied again, so the
-/// same command can run every night, and continues after an interruption. Tags and protection are copied
-/// once; later changes do not reach the copy. If the other repository has lost data, it is sent again.
+/// same command can run every night, and continues after an interruption. Tags that are changed later stay as
+/// they were in the copy. The copy of a protected snapshot is protected; to end that, release both. If the
+/// other repository misses packs, or a check has found damage there, that data is sent again.
 ///
 /// The other repository must exist. Make it with `lifeboat init --like`, and a copy transfers only data that
 /// it lacks; otherwise the contents of changed files are read, cut and encrypted again. It has its own keys:
@@ -127,7 +128,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     };
     let client = target.client().clone();
     let mut copier = Copier::new(&reading, &all, target.clone(), &remaking)?;
-    let heals = !args.dry_run && !lost_packs(&target)?.is_empty();
+    let heals = !args.dry_run && has_losses(&copier, &target)?;
     let mut rows = Vec::new();
     let result = copy_each(args, &mut copier, &chosen, heals, &mut rows);
     let result = if args.dry_run { result } else { result.and(copier.finish()) };
@@ -151,7 +152,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     result?;
     if heals {
         let to = escape::shell(&document.to);
-        if !lost_packs(&target)?.is_empty() {
+        if has_losses(&copier, &target)? {
             return Err(Failure::new(
                 ErrorKind::Damage,
                 format!("{to} has lost data that these snapshots lack"),
@@ -168,6 +169,10 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         true => Outcome::Told(ErrorKind::Damage),
         false => replicas::outcome(state.as_ref()),
     })
+}
+
+fn has_losses(copier: &Copier<'_>, target: &Repository) -> Result<bool, Failure> {
+    Ok(!lost_packs(target)?.is_empty() || !copier.has_roots(&target.clone().load_index()?))
 }
 
 fn open_target(args: &Args, context: &Context, source: &Repository) -> Result<Repository, Failure> {
@@ -212,6 +217,9 @@ fn copy_each(
             if !args.dry_run {
                 fate = copier.copy(snapshot)?;
             }
+        }
+        if !args.dry_run {
+            copier.protect(snapshot)?;
         }
         let (host, time, name) = (snapshot.host.clone(), snapshot.time, describe(snapshot));
         rows.push(Row { snapshot: snapshot.id, host, time, fate, name });

@@ -10,8 +10,10 @@ use crate::base::ids::PackName;
 use crate::base::monitor::{Interrupt, Silent};
 use crate::index::segment::{segment_key, segment_name};
 use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect::lost;
 use crate::maintain::collect::mark::{Choice, mark};
 use crate::pack::reader::{pack_key, pack_name};
+use crate::repo::forget::{self, Deed};
 use crate::repo::open::{Repository, Survey};
 use crate::repo::session::SESSIONS_PREFIX;
 use crate::repo::snapshot::{self, Snapshot, snapshot_key};
@@ -47,10 +49,10 @@ pub fn judge(
     let listed =
         snapshot::list_all(client, keyring).map_err(|error| CollectError::Snapshots(error.into()))?;
     let (mut ruling, mut valid, mut shown) = (Ruling::default(), HashSet::new(), Vec::new());
-    let mut knows_all = true;
+    let mut knows_all = lost::refuse(repository, &listed, &visibility).is_ok() && !listed.is_empty();
     for entry in listed {
         let is_valid = match &entry.snapshot {
-            Ok(snapshot) => visibility.counts(snapshot),
+            Ok(snapshot) => visibility.counts(snapshot) || visibility.can_admit(snapshot),
             Err(_) => !visibility.decisions.is_forgotten(&entry.id),
         };
         knows_all &= entry.snapshot.is_ok() || !is_valid;
@@ -67,19 +69,30 @@ pub fn judge(
             || spent.iter().any(|one| one.as_str() == key)
     };
     ruling.garbage.extend(keys.iter().filter(is_spent).cloned());
+    // A `forget` that too few replicas took has failed, and must not be completed here.
+    for decision in visibility.decisions.all.iter().filter(|one| one.deed != Deed::Forget) {
+        let name = format!("{}{}", forget::PREFIX, decision.name);
+        ruling.needed.extend(keys.iter().filter(|key| key.starts_with(&name) && !is_spent(key)).cloned());
+    }
     if keys.iter().any(|key| pack_name(key).is_some() || segment_name(key).is_some()) {
         let survey = repository.clone().survey_all()?;
         let packs: HashSet<PackName> = keys.iter().filter_map(|key| pack_name(key)).collect();
-        let needed = needed_packs(&survey, &shown, &packs, &visibility, interrupt)?.filter(|_| knows_all);
-        // Garbage is cheap and data is not: in a damaged repository, every pack counts as needed.
-        let mut needed = needed.unwrap_or_else(|| survey.stored.keys().copied().collect());
-        packs.iter().for_each(|pack| ruling.add(pack_key(pack), needed.contains(pack)));
+        let needed = needed_packs(&survey, &shown, &packs, &visibility, interrupt)?;
+        // Nobody knows what a lost or damaged snapshot needs, so no data is called garbage then.
+        knows_all &= needed.is_some();
+        let mut rule = |key, is_needed| {
+            if is_needed || knows_all {
+                ruling.add(key, is_needed);
+            }
+        };
+        let mut needed = needed.unwrap_or_default();
+        packs.iter().for_each(|pack| rule(pack_key(pack), needed.contains(pack)));
         let index = survey.indexed.index();
         let (few, others): (HashSet<_>, HashSet<_>) =
             index.segments().into_iter().partition(|name| keys.contains(&segment_key(name)));
         needed = &needed - &index.described_in(&others);
         for name in few {
-            ruling.add(segment_key(&name), !index.described_in(&[name].into()).is_disjoint(&needed));
+            rule(segment_key(&name), !index.described_in(&[name].into()).is_disjoint(&needed));
         }
     }
     Ok(Ruling { needed: &ruling.needed & keys, garbage: &ruling.garbage & keys })

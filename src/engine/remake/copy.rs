@@ -15,7 +15,7 @@ use std::collections::{HashMap, HashSet};
 
 use serde::Serialize;
 
-use crate::base::ids::SnapshotId;
+use crate::base::ids::{ChunkKind, SnapshotId};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::browse::error::BrowseError;
@@ -32,6 +32,7 @@ use crate::repo::author::is_known;
 use crate::repo::choose::series;
 use crate::repo::forget::Decisions;
 use crate::repo::open::Repository;
+use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::{self, Origin, RootChunks, Snapshot};
 use crate::repo::tree::ChunkList;
 use crate::repo::visible::Visibility;
@@ -228,13 +229,25 @@ impl<'a> Copier<'a> {
             // Without an earlier copy, there is always a new one to commit.
             (made, _) => made?.ok_or(RemakeError::Interrupted)?,
         };
-        if let Some(until) = self.protected.get(&snapshot.id) {
-            self.target.protect(copy.id, *until)?;
-        }
         self.outdone.extend(before.map(|(copy, _)| copy));
         let fate = Fate::Copied { copy: copy.id, stored_bytes: copy.statistics.stored_bytes, lost };
         self.copies.insert(origin, Copy { snapshot: copy, is_forgotten: false });
         Ok(fate)
+    }
+
+    /// Protects the complete copy of `snapshot` if the original is protected and the copy is not.
+    pub fn protect(&self, snapshot: &Snapshot) -> Result<(), RemakeError> {
+        let copy = self.copy_of(snapshot).filter(|copy| !copy.is_forgotten && !copy.lacks(snapshot));
+        let bare = copy.map(|copy| copy.snapshot.id).filter(|id| !self.protected.contains_key(id));
+        bare.zip(self.protected.get(&snapshot.id))
+            .map_or(Ok(()), |(id, until)| self.target.protect(id, *until))
+    }
+
+    /// Whether `target` has the root tree of every copy. Nothing else shows a loss of packs with their index.
+    pub fn has_roots(&self, target: &IndexedRepository) -> bool {
+        let shown = self.copies.values().filter(|copy| !copy.is_forgotten);
+        let mut ids = shown.filter_map(|copy| copy.snapshot.root.read()).flat_map(|root| root.ids);
+        ids.all(|id| target.locate(ChunkKind::Meta, &id).is_ok())
     }
 
     /// Stores again what the other repository has lost of its copy of `snapshot`, unless that was rewritten.

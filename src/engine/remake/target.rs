@@ -108,7 +108,7 @@ impl<'a> Target<'a> {
         Ok(())
     }
 
-    /// Protects a new snapshot, as its original is.
+    /// Protects a copy, as its original is.
     pub fn protect(&self, snapshot: SnapshotId, until: Option<Timestamp>) -> Result<(), RemakeError> {
         let new = New { deed: Deed::Protect, snapshots: vec![snapshot], until, undoes: Vec::new() };
         decide(self.repository.client(), self.repository.keyring(), new, self.context.clock.now())?;

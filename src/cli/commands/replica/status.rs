@@ -122,7 +122,10 @@ pub fn compare(context: &Context, client: &Client, is_deep: bool) -> Result<Comp
     }
     let mut compared = compared.ok_or_else(replicas::no_replicas)?;
     let extra = compared.extra();
-    if extra.iter().any(|key| minority::holds_data(key) || key.starts_with("index/")) {
+    if extra
+        .iter()
+        .any(|key| minority::holds_data(key) || key.starts_with("index/") || key.starts_with("decisions/"))
+    {
         let opened = opening::repository(context, None, Role::Maintainer);
         match opened.and_then(|repository| Ok(minority::judge(&repository, &extra, interrupt)?)) {
             Ok(ruling) => compared.settle(&ruling.needed, &ruling.garbage),

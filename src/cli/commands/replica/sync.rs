@@ -129,8 +129,13 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
     let asked = from.flat_map(|one| one.extra.iter().chain(&one.unjudged));
     let also: BTreeSet<String> =
         compared.replicas.iter().flat_map(|one| &one.missing).chain(asked).cloned().collect();
-    // Without a key, these may be the last copies of what the others have lost.
+    // These may be the last copies of what the others have lost.
     let is_sure = compared.extra().difference(&also).all(|key| !minority::holds_data(key));
+    if !is_sure {
+        context
+            .output
+            .warning("data that may have been deleted is not copied; see `lifeboat replica status`");
+    }
     let interrupt = context.interrupt()?;
     let progress = context.output.progress();
     progress.event(Event::Stage("copying"));

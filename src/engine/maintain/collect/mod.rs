@@ -6,7 +6,7 @@
 //! has done so in the meantime.
 
 pub mod error;
-mod lost;
+pub(super) mod lost;
 pub mod mark;
 pub mod repack;
 pub mod report;
