@@ -13,6 +13,7 @@ pub mod file;
 pub mod jobs;
 mod older;
 mod servers;
+mod unchanged;
 pub mod used;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -82,7 +83,10 @@ pub fn prepare(
     let mut making = Making { rescue, name, root, parts, left: BTreeSet::new() };
     let mut found = begun.clone();
     let mut plan = making.plan(context, &[], &[], &mut found)?;
-    let used = plan.as_ref().map_or_else(BTreeMap::new, |plan| used::find(plan, &begun, context.scratch));
+    let snapshots = making.parts.iter().map(|(_, part)| *part).collect();
+    let backup = unchanged::Context { reading: reading(context.indexed, context.interrupt), snapshots, root };
+    let find = |plan| used::find(plan, &begun, context.scratch, &|file| backup.is_unchanged(file));
+    let used = plan.as_ref().map_or_else(BTreeMap::new, find);
     making.left = plan.as_ref().map_or_else(BTreeSet::new, |plan| used::dumps(plan, &used));
     let (mut lost, mut in_use) = plan.as_mut().map_or_else(Default::default, |plan| {
         (std::mem::take(&mut plan.forecast.lost), std::mem::take(&mut plan.forecast.in_use))

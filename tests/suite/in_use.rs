@@ -421,3 +421,50 @@ fn a_program_that_runs_is_replaced() {
     assert_eq!(run.status, Some(0), "{run:?}");
     assert_eq!(fs::read(&program).unwrap()[19 << 20..][..5], [0; 5]);
 }
+
+#[test]
+fn an_interrupted_rescue_keeps_database_files_that_were_used_since_and_completes_the_others() {
+    if !are_there(&["sqlite3"]) {
+        return;
+    }
+    let world = World::new();
+    let ask = |file: &Path, question: &str| {
+        let mut sqlite = Command::new("sqlite3");
+        sqlite.args(["-batch", text(file), question]);
+        succeed(sqlite)
+    };
+    let data = with_log(&world, "wal");
+    for name in ["used", "plain", "idle", "half"] {
+        ask(&data.join(name), "PRAGMA journal_mode=wal; CREATE TABLE t(a); INSERT INTO t VALUES (1)");
+    }
+    fs::write(data.join("dump.rdb"), "REDIS old").unwrap();
+    let mut config =
+        format!("[repository.main]\nurl = {:?}\n[job.all]\nsources = {data:?}\n", world.path("repo"));
+    for name in ["used", "idle"] {
+        let path = data.join(name);
+        config += &format!("[[job.all.database]]\nname = '{name}'\nengine = 'sqlite'\npath = {path:?}\n");
+    }
+    fs::write(world.path("lifeboat.toml"), config).unwrap();
+    assert_eq!(databases::run(&world, &["backup", "all"]).status, Some(0));
+    let there = |name: &str| world.path("new").join(data.strip_prefix("/").unwrap()).join(name);
+    let rescue = || databases::run(&world, &["rescue", "--target", "new", "--confirm", &this_machine()]);
+    let first = rescue();
+    assert_eq!(first.status, Some(0), "{first:?}");
+    // A rescue that is killed leaves its mark without an end.
+    let file = world.path("state/restored.json");
+    let mut marks: serde_json::Value = serde_json::from_slice(&fs::read(&file).unwrap()).unwrap();
+    assert!(!marks[0]["until"].take().is_null());
+    fs::write(&file, marks.to_string()).unwrap();
+    File::options().write(true).open(there("half")).unwrap().set_len(4096).unwrap();
+    ["used", "plain"].iter().for_each(|name| drop(ask(&there(name), "INSERT INTO t VALUES (2)")));
+    fs::write(there("dump.rdb"), "REDIS new").unwrap();
+    let mut only_logged = Command::new("sqlite3");
+    only_logged.arg(there("a.db")).args([".dbconfig no_ckpt_on_close on", "INSERT INTO t VALUES (4, '')"]);
+    succeed(only_logged);
+    for run in [rescue(), rescue()] {
+        assert_eq!((run.status, run.stdout.matches("\nKEEPS ").count()), (Some(3), 4), "{run:?}");
+    }
+    let sums = ["used", "plain", "a.db", "idle", "half"].map(|name| sum(&there(name)));
+    assert_eq!(sums, ["3", "3", "7", "1", "1"]);
+    assert_eq!(fs::read_to_string(there("dump.rdb")).unwrap(), "REDIS new");
+}

@@ -2,7 +2,7 @@
 //!
 //! A finished rescue leaves a mark for each job and target. A database is in use if its file, or the log
 //! beside it, has changed since. While another rescue writes, files also change without people, so the mark
-//! then names the databases.
+//! then names the databases. If that rescue is interrupted, all others are judged by their contents.
 //!
 //! A database that no mark accounts for stays too, like one in a server: the marks may have been lost.
 
@@ -77,7 +77,9 @@ impl Mark {
     /// Whether this job has restored the database `file` completely, from `dump` if any.
     fn has_restored(&self, file: &str, dump: Option<&str>) -> bool {
         let lacks = |path: &String| Path::new(file).starts_with(file_of(&self.target, path));
-        !self.taken.contains(file)
+        // An interrupted rescue may not have finished it.
+        (self.until.is_some() || self.used.contains(file))
+            && !self.taken.contains(file)
             && match dump {
                 Some(name) => !self.lacks.contains(name),
                 None => !self.lacks.iter().any(lacks),
@@ -85,9 +87,11 @@ impl Mark {
     }
 
     /// Whether the database `file` may have data that no rescue has written.
-    fn is_used(&self, file: &str) -> bool {
+    fn is_used(&self, file: &str, is_unchanged: &dyn Fn(&str) -> bool) -> bool {
         let has_changed = |until| changed(file.as_ref()).is_some_and(|time| time > until);
-        self.used.contains(file) || self.taken.contains(file) || self.until.is_some_and(has_changed)
+        self.used.contains(file)
+            || self.taken.contains(file)
+            || self.until.map_or_else(|| !is_unchanged(file), has_changed)
     }
 }
 
@@ -96,7 +100,10 @@ fn database(file: &str) -> Option<&str> {
     let path = Path::new(file);
     match path.parent().filter(|parent| parent.ends_with("appendonlydir")) {
         Some(logs) => logs.to_str(),
-        None => is_database(path).then_some(file),
+        None => {
+            let logged = ["-wal", "-journal"].into_iter().filter_map(|end| file.strip_suffix(end));
+            [file].into_iter().chain(logged).find(|file| is_database(Path::new(file)))
+        }
     }
 }
 
@@ -119,13 +126,18 @@ fn changed(file: &Path) -> Option<Timestamp> {
 }
 
 /// The database files that `plan` would overwrite though people may have used them.
-pub fn find(plan: &Plan, jobs: &[Rehearsal], state_dir: &Path) -> BTreeMap<String, Kept> {
+pub fn find(
+    plan: &Plan,
+    jobs: &[Rehearsal],
+    state_dir: &Path,
+    is_unchanged: &dyn Fn(&str) -> bool,
+) -> BTreeMap<String, Kept> {
     let (marks, mut found) = (read(state_dir), BTreeMap::new());
     let mut look = |id: SnapshotId, files: &[String], dump: Option<&str>| {
         let Some(job) = jobs.iter().find(|job| job.snapshots.iter().any(|own| own.id == id)) else { return };
         let mark = marks.iter().find(|mark| mark.is_of(job));
         let all = files.iter().filter_map(|file| database(file));
-        for file in all.filter(|file| mark.is_none_or(|mark| mark.is_used(file))) {
+        for file in all.filter(|file| mark.is_none_or(|mark| mark.is_used(file, is_unchanged))) {
             let is_ours = mark.is_some_and(|mark| mark.has_restored(file, dump));
             let check = dump.map_or(FILES.to_owned(), |name| format!("database {name}"));
             // A dump is better than a copy of the file.

@@ -1,0 +1,77 @@
+//! Tells database files that an interrupted rescue has left from those that were used since.
+//!
+//! Nobody knows when a killed rescue wrote its last byte, so times prove nothing, and contents are compared.
+
+use std::fs::{self, File};
+use std::io::{self, Read as _, Write};
+use std::path::Path;
+
+use crate::browse::cat::cat;
+use crate::browse::path::SnapPath;
+use crate::browse::reading::Reading;
+use crate::drill::rescue::used::{file_of, paths};
+use crate::repo::snapshot::Snapshot;
+
+/// The snapshots that a rescue restores below `root`.
+pub struct Context<'a> {
+    pub reading: Reading<'a>,
+    pub snapshots: Vec<&'a Snapshot>,
+    pub root: &'a Path,
+}
+
+impl Context<'_> {
+    /// Whether the database `file` and its logs hold nothing but what the snapshots have. False in doubt.
+    pub fn is_unchanged(&self, file: &str) -> bool {
+        let paths = paths(file, self.root);
+        paths.first().is_some_and(|database| paths.iter().all(|path| self.is_backed_up(path, database)))
+    }
+
+    fn is_backed_up(&self, path: &str, database: &str) -> bool {
+        // The index of SQLite's log and the list of Redis's logs hold no data.
+        if path != database && (path.ends_with("-shm") || path.ends_with(".manifest")) {
+            return true;
+        }
+        let real = file_of(&self.root.to_string_lossy(), path);
+        if let Ok(mut entries) = fs::read_dir(&real) {
+            let inner = |entry: fs::DirEntry| format!("{path}/{}", entry.file_name().to_string_lossy());
+            return entries.all(|entry| entry.is_ok_and(|entry| self.is_backed_up(&inner(entry), database)));
+        }
+        let has = |snapshot: &&Snapshot| {
+            let dumps = snapshot.attachments.iter();
+            let dumps = dumps.filter(|dump| dump.details.get("path").is_some_and(|own| own == database));
+            let dumps = dumps.filter_map(|dump| Some(format!("{}/{}", dump.path, dump.files.first()?.path)));
+            dumps.chain([path.to_owned()]).any(|source| self.is_copy(&real, snapshot, &source))
+        };
+        matches!(fs::exists(&real), Ok(false)) || self.snapshots.iter().any(has)
+    }
+
+    /// Whether the file `real` is a copy of `source`, finished or not.
+    fn is_copy(&self, real: &str, snapshot: &Snapshot, source: &str) -> bool {
+        let (Ok(file), Ok(source)) = (File::open(real), SnapPath::parse(source.as_bytes())) else {
+            return false;
+        };
+        let mut comparison = Comparison { file, matches: true };
+        // If the source is missing or damaged, a rest of the file remains.
+        let _ = cat(&self.reading, snapshot, &source, &mut comparison);
+        comparison.matches && matches!(comparison.file.read(&mut [0]), Ok(0))
+    }
+}
+
+/// Compares chunks with a file. A restore writes chunks in any order, so whole ones may still be holes.
+struct Comparison {
+    file: File,
+    matches: bool,
+}
+
+impl Write for Comparison {
+    fn write(&mut self, chunk: &[u8]) -> io::Result<usize> {
+        let mut own = Vec::with_capacity(chunk.len());
+        self.matches &= (&self.file).take(chunk.len() as u64).read_to_end(&mut own).is_ok()
+            && (chunk.starts_with(&own) || own.iter().all(|byte| *byte == 0));
+        if self.matches { Ok(chunk.len()) } else { Err(io::ErrorKind::InvalidData.into()) }
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
