@@ -57,7 +57,14 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
         context.output.note(&format!("loading {} from {}", attachment.name, describe(&snapshot)));
         let secrets = args.secrets(attachment)?;
         let loading = Loading { reading: &reading, snapshot: &snapshot, attachment, secrets };
-        let failures = loading.carry_out(&actions, &mut told);
+        let mut failures = loading.carry_out(&actions, &mut told);
+        // Only the first action finds a server missing; later, one has died.
+        if let Some(why) = told.first().and_then(|first| first.failed.as_deref())
+            && server::start_empty(attachment.engine.as_deref().unwrap_or_default(), why, context)?
+        {
+            told.iter_mut().for_each(|told| told.failed = None);
+            failures = loading.carry_out(&actions, &mut told);
+        }
         if failures.is_err() {
             opened.finish();
         }

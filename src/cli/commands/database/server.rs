@@ -1,7 +1,20 @@
 //! Finds the command that starts a database server, for a restore without one.
+//!
+//! Only a server without databases is started unasked. One with data may have been stopped for a reason.
 
 use std::fs;
 use std::path::Path;
+
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::plan::build::look::PATH;
+use crate::sys::command::{Input, Invocation};
+use crate::sys::process::is_root;
+
+/// A new cluster has `postgres` and two templates.
+const POSTGRES_OWN: usize = 3;
+/// Directories in the data directory of a new MariaDB.
+const MARIADB_OWN: [&str; 4] = ["mysql", "performance_schema", "sys", "lost+found"];
 
 /// Parts of error messages that mean that no server is running, or that its programs are missing.
 const NO_SERVER: [&str; 7] = [
@@ -19,19 +32,76 @@ pub fn how_to_start(engine: &str, message: &str) -> Option<String> {
     if !NO_SERVER.iter().any(|part| message.contains(part)) {
         return None;
     }
-    let looked_for =
-        message.split_once("connection to server ").and_then(|(_, rest)| rest.split_once(" failed"));
+    let looked_for = looked_for(message);
     let command = match engine {
-        "postgres" => postgres(Path::new("/"), looked_for.map(|(place, _)| place)),
+        "postgres" => postgres(Path::new("/"), looked_for),
         "mariadb" | "mysql" => Some(mysql(engine, Path::new("/"))),
         _ => return None,
     };
-    let place = looked_for.map(|(place, _)| format!("none answers {place}; --to names another"));
+    let place = looked_for.map(|place| format!("none answers {place}; --to names another"));
     Some(match (command, place) {
         (Some(command), Some(place)) => format!("start a server, and repeat this: {command} ({place})"),
         (Some(command), None) => format!("start a server, and repeat this: {command}"),
         (None, place) => format!("start the server, and repeat this: {}", place.unwrap_or_default()),
     })
+}
+
+/// The address at which `psql` found no server.
+fn looked_for(message: &str) -> Option<&str> {
+    Some(message.split_once("connection to server ")?.1.split_once(" failed")?.0)
+}
+
+/// Starts an empty server, if `message` says that none answers where that of Debian's packages would.
+/// Returns whether it did.
+pub fn start_empty(engine: &str, message: &str, context: &Context) -> Result<bool, Failure> {
+    if !is_root() || !NO_SERVER.iter().any(|part| message.contains(part)) {
+        return Ok(false);
+    }
+    let command = match engine {
+        "postgres" => looked_for(message).and_then(empty_postgres),
+        "mariadb" if message.contains("/run/mysqld/mysqld.sock'") => empty_mariadb(),
+        _ => None,
+    };
+    let Some(command) = command else { return Ok(false) };
+    context.output.note(&format!("no server is running; starting an empty one: {command}"));
+    // The server outlives this program, so it must share neither its session nor its pipes.
+    let script = format!("exec > /dev/null 2>&1; cd /; umask 022; {command}");
+    let start = Invocation::new("setsid", ["--wait", "sh", "-c", &script]).without_secrets();
+    let start = start.variable("PATH", PATH).variable("LC_ALL", "C.UTF-8");
+    let is_up = start.run(Input::Nothing, Some(context.interrupt()?)).is_ok_and(|end| end.is_success());
+    if !is_up {
+        context.output.warn("the server did not start; run that command to see why");
+    }
+    Ok(is_up)
+}
+
+fn empty_postgres(place: &str) -> Option<String> {
+    let command = postgres(Path::new("/"), Some(place))?;
+    let words: Vec<&str> = command.split(' ').collect();
+    let ["pg_createcluster" | "pg_ctlcluster", version, name, _] = words[..] else { return None };
+    let data = format!("/var/lib/postgresql/{version}/{name}");
+    let is_usual = match fs::read_to_string(format!("/etc/postgresql/{version}/{name}/postgresql.conf")) {
+        Ok(settings) => settings.contains(&format!("\ndata_directory = '{data}'")),
+        Err(_) => listens("", place),
+    };
+    let databases = fs::read_dir(format!("{data}/base")).into_iter().flatten().count();
+    (is_usual && databases <= POSTGRES_OWN).then_some(command)
+}
+
+fn empty_mariadb() -> Option<String> {
+    let options = Invocation::new("/usr/sbin/mariadbd", ["--print-defaults"]).without_secrets();
+    let options = options.run(Input::Nothing, None).ok()?.text();
+    let data = options.split_whitespace().rev().find_map(|option| option.strip_prefix("--datadir="));
+    let data = Path::new(data.unwrap_or("/var/lib/mysql"));
+    let mut entries = fs::read_dir(data).into_iter().flatten().flatten().map(|entry| entry.path());
+    let create = if data.join("mysql").exists() {
+        let is_own = |path: &Path| !path.is_dir() || MARIADB_OWN.iter().any(|own| path.ends_with(own));
+        entries.all(|path| is_own(&path)).then_some("")
+    } else {
+        let is_empty = entries.all(|path| path.ends_with("lost+found"));
+        is_empty.then_some("mariadb-install-db --user=mysql --skip-test-db && ")
+    };
+    Some(format!("{}service mariadb start", create?))
 }
 
 /// Debian's programs manage several clusters; elsewhere there is one service. None if the server that was
