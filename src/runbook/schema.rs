@@ -263,6 +263,11 @@ const RESCUE: &[Field] = &[
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 
+const REHEARSAL: &[Field] = &[
+    field("names", TEMPLATES, "Hosts, jobs or plan files, as in `lifeboat drill` (default: every job)."),
+    field("repository", TEMPLATE, "The repository (default: the run's)."),
+];
+
 const DATABASE: &[Field] = &[
     field("snapshot", TEMPLATE, "A snapshot, named as on the command line (default: latest)."),
     field("dump", TEMPLATE, "The dump, by its name in the job; may be left out if there is only one."),
@@ -312,6 +317,7 @@ pub const KINDS: &[Variant] = &[
          changed: put an approval before it. A drill rehearses it instead (`lifeboat drill`).",
         &[RESCUE],
     ),
+    variant("drill", "Restores into a sandbox, compares, and removes it again, in every mode.", &[REHEARSAL]),
     variant("database", "Loads a database dump. A drill only shows the commands.", &[DATABASE]),
     variant("plan", "Builds a restore plan, verifies that it still fits, or carries it out.", &[PLAN]),
     variant("parallel", "Runs several steps at once.", &[PARALLEL]),

@@ -211,3 +211,16 @@ fn a_damaged_postgresql_is_restored_checked_and_put_in_place_and_people_are_told
     let report = site.ok(&["runbook", "report", "latest"]).stdout;
     assert!(report.contains("nobody answered in time, so others were asked"), "{report}");
 }
+
+#[test]
+fn a_drill_step_reports_what_it_compared_and_fails_on_damage() {
+    let site = Site::new();
+    site.ok(&["backup", "home"]);
+    site.write("prove", "[[step]]\nid = 'prove'\nkind = 'drill'\nnames = ['home']\n");
+    site.ok(&["runbook", "run", "prove"]);
+    let report = site.ok(&["runbook", "report"]).stdout;
+    assert!(report.contains("1 job restored, and everything"), "{report}");
+    site.world.objects("packs").iter().for_each(|pack| std::fs::remove_file(pack).unwrap());
+    let run = site.run(&["runbook", "run", "prove"]);
+    assert_ne!(run.status, Some(0), "{run:?}");
+}

@@ -52,6 +52,7 @@ impl Engine<'_> {
             Action::Backup(_)
             | Action::Restore(_)
             | Action::Rescue(_)
+            | Action::Drill(_)
             | Action::Database(_)
             | Action::Plan(_) => self.lifeboat(step, path, &values),
         };

@@ -30,6 +30,7 @@ pub fn lifeboat_words(action: &Action, values: &Value, text: Fill<'_>) -> Result
         Action::Backup(backup) => backup_words(backup, text),
         Action::Restore(restore) => restore_words(restore, text),
         Action::Rescue(rescue) => rescue_words(rescue, is_drill, text),
+        Action::Drill(drill) => with_names("drill", &drill.names, text),
         Action::Database(database) => database_words(database, is_drill, text),
         Action::Plan(plan) => {
             let words = plan.arguments.iter().map(text).collect::<Result<Vec<String>, String>>()?;
@@ -66,13 +67,18 @@ fn restore_words(restore: &Restore, text: Fill<'_>) -> Result<Vec<String>, Strin
     Ok(words)
 }
 
-/// In a drill, the command that rehearses the rescue.
-fn rescue_words(rescue: &Rescue, is_drill: bool, text: Fill<'_>) -> Result<Vec<String>, String> {
-    let mut words = vec![if is_drill { "drill" } else { "rescue" }.to_owned()];
-    for name in &rescue.names {
+fn with_names(command: &str, names: &[Template], text: Fill<'_>) -> Result<Vec<String>, String> {
+    let mut words = vec![command.to_owned()];
+    for name in names {
         // An empty input means every host; it may also name several.
         words.extend(text(name)?.split_whitespace().map(str::to_owned));
     }
+    Ok(words)
+}
+
+/// In a drill, the command that rehearses the rescue.
+fn rescue_words(rescue: &Rescue, is_drill: bool, text: Fill<'_>) -> Result<Vec<String>, String> {
+    let mut words = with_names(if is_drill { "drill" } else { "rescue" }, &rescue.names, text)?;
     if !is_drill {
         if let Some(before) = &rescue.before {
             words.push(format!("--before={}", text(before)?));
@@ -130,6 +136,7 @@ pub fn describe(step: &Step, values: &Value) -> Vec<String> {
         Action::Backup(_)
         | Action::Restore(_)
         | Action::Rescue(_)
+        | Action::Drill(_)
         | Action::Database(_)
         | Action::Plan(_) => {
             // A preview never fails.

@@ -254,6 +254,7 @@ fn sources(step: &Step) -> Vec<Source<'_>> {
             let optional = rescue.before.iter().chain(&rescue.repository);
             templates.extend(rescue.names.iter().chain(optional).chain([&rescue.target]));
         }
+        Action::Drill(drill) => templates.extend(drill.names.iter().chain(&drill.repository)),
         Action::Database(database) => {
             let optional = database.dump.iter().chain(&database.to).chain(&database.repository);
             templates.extend(optional.chain(&database.only).chain([&database.snapshot]));

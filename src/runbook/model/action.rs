@@ -22,6 +22,7 @@ pub enum Action {
     Backup(Backup),
     Restore(Restore),
     Rescue(Rescue),
+    Drill(Rehearsal),
     Database(Database),
     Plan(Plan),
     Parallel(Vec<Step>),
@@ -43,6 +44,7 @@ impl Action {
             Action::Backup(_) => "backup",
             Action::Restore(_) => "restore",
             Action::Rescue(_) => "rescue",
+            Action::Drill(_) => "drill",
             Action::Database(_) => "database",
             Action::Plan(_) => "plan",
             Action::Parallel(_) => "parallel",
@@ -57,6 +59,7 @@ impl Action {
             Action::Backup(Backup { repository, .. })
             | Action::Restore(Restore { repository, .. })
             | Action::Rescue(Rescue { repository, .. })
+            | Action::Drill(Rehearsal { repository, .. })
             | Action::Database(Database { repository, .. }) => repository.as_ref(),
             _ => None,
         }
@@ -279,6 +282,14 @@ pub struct Rescue {
     pub before: Option<Template>,
     /// The target directory; `/` for the running system.
     pub target: Template,
+    /// The repository, if it is not the run's.
+    pub repository: Option<Template>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Rehearsal {
+    /// Hosts, jobs, HOST/JOB or plan files; every job if empty.
+    pub names: Vec<Template>,
     /// The repository, if it is not the run's.
     pub repository: Option<Template>,
 }

@@ -16,7 +16,8 @@ use crate::runbook::expr::{Expression, Template};
 
 pub use crate::runbook::model::action::{
     Action, Approval, Asking, Backup, Choice, Command, Condition, Database, EvidenceForm, Http, HttpCall,
-    Manual, Nested, Notify, OnTimeout, OutputForm, Plan, Program, Rescue, Restore, Setting, Wait, What,
+    Manual, Nested, Notify, OnTimeout, OutputForm, Plan, Program, Rehearsal, Rescue, Restore, Setting, Wait,
+    What,
 };
 
 /// The value of the first key in a runbook's file.

@@ -8,8 +8,8 @@ use crate::notify::event::Severity;
 use crate::runbook::expr::Template;
 use crate::runbook::model::{
     Action, Approval, Asking, Backup, Choice, Command, Condition, Database, Drill, EvidenceForm, Http,
-    HttpCall, Manual, Named, Nested, Notify, OnFailure, OnTimeout, OutputForm, Phase, Plan, Program, Rescue,
-    Restore, Retry, Setting, Step, Wait, What,
+    HttpCall, Manual, Named, Nested, Notify, OnFailure, OnTimeout, OutputForm, Phase, Plan, Program,
+    Rehearsal, Rescue, Restore, Retry, Setting, Step, Wait, What,
 };
 use crate::runbook::read::reader::{Table, entry_template};
 use crate::runbook::read::templates;
@@ -103,6 +103,7 @@ fn action(
             target: text("target"),
             repository: table.template("repository"),
         }),
+        "drill" => rehearsal(table),
         "database" => Action::Database(Database {
             snapshot: table.template("snapshot").unwrap_or_else(|| Template::of("latest")),
             dump: table.template("dump"),
@@ -179,6 +180,10 @@ fn choice(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Action {
         mistakes.push(mistake.expected("fail, or one of the options").suggest(value, values));
     }
     Action::Choice(Choice { question: table.template("question").unwrap_or_default(), options, asking })
+}
+
+fn rehearsal(table: &Table<'_, '_>) -> Action {
+    Action::Drill(Rehearsal { names: table.templates("names"), repository: table.template("repository") })
 }
 
 fn restore(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Action {

@@ -83,6 +83,9 @@ id = "database"
 kind = "database"
 dump = "main"
 [[step]]
+id = "drill"
+kind = "drill"
+[[step]]
 id = "rescue"
 kind = "rescue"
 target = "/x"

@@ -173,7 +173,8 @@ fn step_report(path: &str, step: &StepState, now: Timestamp) -> StepReport {
 
 /// Why a step that is done was only partly successful, according to its exit status.
 fn shortfall(step: &StepState) -> Option<String> {
-    let by_lifeboat = ["backup", "restore", "rescue", "database", "plan"].contains(&step.kind.as_str());
+    let by_lifeboat =
+        ["backup", "restore", "rescue", "drill", "database", "plan"].contains(&step.kind.as_str());
     let status = step.status.filter(|status| by_lifeboat && *status != 0)?;
     let kind = ErrorKind::ALL.into_iter().find(|kind| i64::from(kind.exit_status()) == status)?;
     let told = step.output.get("summary").and_then(|text| text.as_str());
