@@ -218,16 +218,10 @@ owners = "numeric"   # as a whole machine needs it
         }
         _ => "# exclude = [\"*.tmp\"]\n".to_owned(),
     };
-    // Every chunk is verified as it is written; reading a whole machine back takes long, so it is optional.
-    let mark = if context.kind == TargetKind::BareMetal { "# " } else { "" };
-    format!(
-        r#"[component.files]
-kind = "files"
-paths = {paths}
-{rest}
-{mark}[[component.files.verify]]
-{mark}kind = "checksum"   # read back, and compared with the snapshot
-
-"#
-    )
+    let verify = if context.kind == TargetKind::BareMetal {
+        "read_back = true     # every file is compared with the snapshot"
+    } else {
+        "\n[[component.files.verify]]\nkind = \"checksum\"   # read back, and compared with the snapshot"
+    };
+    format!("[component.files]\nkind = \"files\"\npaths = {paths}\n{rest}{verify}\n\n")
 }

@@ -177,9 +177,11 @@ fn warnings(content: &Content, missing: Vec<String>, cold: &[WarmUp]) -> Vec<Str
             counted(cold.len() as u64, "pack", "packs")
         ));
     }
-    let is_verified = |name: &str| {
-        content.steps.iter().any(|step| step.component == name && matches!(step.work, Work::Verify(_)))
+    let verifies = |step: &Step| match &step.work {
+        Work::Files(files) => files.read_back,
+        work => matches!(work, Work::Verify(_)),
     };
+    let is_verified = |name: &str| content.steps.iter().any(|step| step.component == name && verifies(step));
     let without: Vec<&str> = content
         .components
         .iter()

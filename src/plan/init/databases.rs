@@ -170,6 +170,7 @@ mod tests {
         let context = Context { name: "m", named: "latest", snapshot: &snapshot, kind, state: None };
         let text = init::write(&context);
         let file = check(&text).unwrap_or_else(|mistakes| panic!("{mistakes:?}\n{text}"));
+        assert!(file.component["files"].read_back);
         let exclude = &file.component["files"].exclude;
         for pattern in
             ["/var/lib/mysql/*", "/var/lib/postgresql/15/main/*", "!/var/lib/postgresql/15/main/*.conf"]

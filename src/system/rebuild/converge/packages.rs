@@ -1,11 +1,15 @@
 //! Packages: repositories, missing or older packages, and their marks.
 
+use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::system::action::{CommandLine, Operation, Stage, Stdin};
 use crate::system::model::packages::{Package, PackageManager, PackageStatus};
 use crate::system::rebuild::bare_metal::Rebuild;
 use crate::system::rebuild::converge::{Converge, chain, literal};
+
+/// Most packages that a warning names.
+const NAMED_MAX: usize = 10;
 
 /// Installs the packages on standard input, one name and version per line, with `held` if exactly that
 /// version is required. If a version is not available, it installs the newest and reports that. Packages
@@ -127,7 +131,7 @@ pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
     let known: BTreeSet<Key<'_>> = wanted.iter().map(|one| key(one)).collect();
     let extra: Vec<&str> = here.keys().filter(|key| !known.contains(*key)).map(|(name, _)| *name).collect();
     if !extra.is_empty() {
-        rebuild.warnings.push(format!("packages that it did not have are left: {}", extra.join(" ")));
+        rebuild.warnings.push(format!("packages that it did not have are left: {}", folded(&extra)));
     }
     let changed: Vec<String> = wanted
         .iter()
@@ -139,7 +143,15 @@ pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
             PackageManager::Dpkg => "brought to what it had, unless what is here is newer and not held back",
             _ => "left at what is here",
         };
-        rebuild.warnings.push(format!("packages of another version are {how}: {}", changed.join(", ")));
+        rebuild.warnings.push(format!("packages of another version are {how}: {}", folded(&changed)));
+    }
+}
+
+/// A few packages by name, or many by their number.
+fn folded(packages: &[impl Borrow<str>]) -> String {
+    match packages.len() {
+        ..=NAMED_MAX => packages.join(", "),
+        count => format!("{count} packages, which `lifeboat system diff` lists"),
     }
 }
 
@@ -219,4 +231,15 @@ fn sources<'a>(asked: &Converge<'a>) -> Vec<&'a String> {
     sources.sort();
     sources.dedup();
     sources
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_packages_are_a_number() {
+        assert_eq!(folded(&["a", "b"]), "a, b");
+        assert!(folded(&["a"; 700]).starts_with("700 packages, "));
+    }
 }
