@@ -98,6 +98,9 @@ pub struct Counts {
     pub entries: u64,
     /// Databases that were loaded and agree with their dumps.
     pub databases: u64,
+    /// Rows counted in those of them that are in a server.
+    #[serde(default)]
+    pub rows: u64,
 }
 
 /// The result of a drill, or the severity of a finding.

@@ -246,6 +246,7 @@ pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
             // Databases that become files are compared while they are loaded, all others in a separate step.
             None if is("verify") || steps.iter().any(verifies_itself) => {
                 rehearsal.compared.databases += 1;
+                rehearsal.compared.rows += steps.iter().filter_map(|(step, _)| rows(step)).sum::<u64>();
                 if is("verify-rows:") || is("verify:") {
                     rehearsal.not_compared.push(left_out(&check, is("verify-rows:")));
                 }
@@ -255,6 +256,10 @@ pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
                 .push(format!("{check}: it was loaded; its dump has no results to compare")),
         }
     }
+}
+
+fn rows(step: &Step) -> Option<u64> {
+    if let Work::Action(action) = &step.work { action.rows } else { None }
 }
 
 /// The parts of a database that were not compared, after the name of its check.

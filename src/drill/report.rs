@@ -62,8 +62,12 @@ pub fn summary(drill: &Drill) -> String {
     };
     let sum = |of: fn(&Rehearsal) -> u64| all.iter().map(of).sum::<u64>();
     let oldest = all.iter().map(|one| one.rpo_seconds).max().unwrap_or_default();
+    let rows = match sum(|one| one.compared.rows) {
+        0 => String::new(),
+        rows => format!(" ({} counted in servers)", counted(rows, "row", "rows")),
+    };
     format!(
-        "{back}. Compared: {}, {}, {}. The oldest data is {} old. Not compared: {}.",
+        "{back}. Compared: {}, {}, {}{rows}. The oldest data is {} old. Not compared: {}.",
         counted(sum(|one| one.compared.files), "file", "files"),
         format::size(sum(|one| one.compared.bytes)),
         counted(sum(|one| one.compared.databases), "database", "databases"),

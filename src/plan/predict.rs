@@ -278,6 +278,7 @@ mod tests {
                 check: None,
                 destroys: Vec::new(),
                 writes: None,
+                rows: None,
                 fallback: None,
                 repeatable: true,
                 volatile: false,

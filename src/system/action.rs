@@ -45,6 +45,9 @@ pub struct Action {
     /// The database file that it creates or replaces, as a path of this machine.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes: Option<String>,
+    /// The number of rows that it must find in a loaded database.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rows: Option<u64>,
     /// True if the action can simply be repeated after an interruption. Otherwise, if the check says that it
     /// is not done, a person must decide.
     pub repeatable: bool,
@@ -89,6 +92,7 @@ impl Action {
             check: None,
             destroys: Vec::new(),
             writes: None,
+            rows: None,
             repeatable: true,
             volatile: false,
             release: Vec::new(),

@@ -137,6 +137,7 @@ fn one_command_brings_every_job_of_every_host_back_and_says_what_it_compared() {
         summary.starts_with("3 jobs restored, and everything") && summary.contains("2 databases"),
         "{summary}"
     );
+    assert!(summary.contains("(601 rows counted"), "{summary}");
     let jobs = record["rehearsals"].as_array().unwrap();
     assert!(jobs.iter().all(|job| job["compared"]["files"].as_u64() > Some(0)), "{record}");
     lost.assert_back(&before);
@@ -269,7 +270,8 @@ fn a_rescue_that_is_repeated_once_a_server_is_up_keeps_what_it_loaded_before() {
             let told = format!("database {database} was loaded before, and compared again");
             assert!(run.stderr.contains(&told), "{told}: {run:?}");
         }
-        assert!(run.stdout.contains("3 databases"), "{run:?}");
+        assert!(run.stdout.contains("3 databases (602 rows"), "{run:?}");
+        assert_eq!(run.stderr.matches("already exist").count(), again.len(), "{run:?}");
         assert_eq!(mariadb_ask(&maria.dir, "SELECT id FROM wiki.page"), "1");
     }
     pg_ask(&lost.server.dir, "shop", "DROP TABLE moved; UPDATE account SET balance = 7 WHERE id = 7");
@@ -583,7 +585,9 @@ fn the_starter_for_a_lost_site_brings_all_of_it_back_and_reports_what_was_compar
     let target = format!("target={}", lost.path("new").display());
     let report = carry_out(&lost, "full-site-loss", &[&target]);
     lost.assert_back(&before);
-    for part in ["Recovered after", "3 jobs restored, and everything", "2 databases", "Not compared: "] {
+    for part in
+        ["Recovered after", "3 jobs restored, and everything", "2 databases", "(601", "Not compared: "]
+    {
         assert!(report.contains(part), "{part}: {report}");
     }
     let told = lost.site.told();

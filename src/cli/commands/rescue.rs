@@ -7,6 +7,7 @@ mod ask;
 mod carry;
 mod damaged;
 pub mod missing;
+mod room;
 mod show;
 
 use std::path::PathBuf;

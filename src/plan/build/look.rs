@@ -20,7 +20,7 @@ pub const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:
 /// The most space that a file takes in addition to its bytes: the rest of its last block, and its inode.
 const ENTRY_BYTES: u64 = 4096;
 /// A loaded dump takes this many times its size: tables, indexes, and the write-ahead log.
-const LOADED_TIMES: u64 = 3;
+pub const LOADED_TIMES: u64 = 3;
 /// The share of an image's size that is certainly available for files.
 const IMAGE_SHARE: f64 = 0.92;
 
@@ -207,6 +207,6 @@ fn judge(place: String, needed: (u64, u64), free: (u64, Option<u64>)) -> Space {
 }
 
 /// The nearest existing directory at or above `path`.
-fn existing(path: &Path) -> PathBuf {
+pub fn existing(path: &Path) -> PathBuf {
     path.ancestors().find(|path| path.is_dir()).unwrap_or(Path::new("/")).to_owned()
 }

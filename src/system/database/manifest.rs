@@ -6,6 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::repo::attachment::{Attachment, ContributeError, Sink};
 use crate::system::database::client::{fault, file};
+use crate::system::database::{mysql, postgres};
 
 pub const FILE: &str = "manifest.json";
 pub const SCHEMA: &str = "lifeboat.database/1";
@@ -36,6 +37,15 @@ pub struct Database {
     /// Expected results by query, such as `SELECT count(*) …`, from the moment of the dump.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub expect: BTreeMap<String, String>,
+}
+
+impl Database {
+    /// The rows of all tables together.
+    pub fn rows(&self) -> u64 {
+        let is_of_rows = |query: &str| query != postgres::TABLES && query != mysql::TABLES;
+        let counts = self.expect.iter().filter(|(query, _)| is_of_rows(query));
+        counts.filter_map(|(_, count)| count.parse().ok()).fold(0, u64::saturating_add)
+    }
 }
 
 impl Manifest {

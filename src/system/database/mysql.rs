@@ -32,7 +32,7 @@ const SETTINGS: [&str; 5] =
     ["--single-transaction", "--quick", "--hex-blob", "--skip-dump-date", "--default-character-set=utf8mb4"];
 
 /// The number of tables in the current database, without the ones that a load uses as marks.
-const TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE() \
+pub const TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE() \
                       AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') \
                       AND table_name <> 'lifeboat_loaded'";
 

@@ -177,6 +177,7 @@ impl Restore<'_> {
             // Without replacing, the remains of an interrupted load would be in the way, unless it used
             // another name.
             repeatable: self.target.replace || is_staged(self.engine),
+            rows: id.strip_prefix("verify:").and_then(|name| self.expectations(name)).map(Database::rows),
             needs: needs.iter().map(|need| format!("database:{name}:{need}")).collect(),
             ..Action::new(format!("database:{name}:{id}"), title, Stage::Databases, commands)
         }

@@ -1,5 +1,6 @@
 //! The person who applies a plan: gets warnings on standard error, and questions on the terminal.
 
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
@@ -23,12 +24,14 @@ pub struct People {
     secrets: Vec<(String, PathBuf)>,
     /// Held while a question is asked, so that there is only one at a time.
     asking: Mutex<()>,
+    /// Failures shown so far. A rescue applies its plan in parts, and meets the same failure in each.
+    failures: Mutex<BTreeSet<String>>,
 }
 
 impl People {
     /// Shows messages on `output`, and reads secrets from the given files.
     pub fn new(output: Output, secrets: Vec<(String, PathBuf)>) -> Self {
-        Self { output, secrets, asking: Mutex::new(()) }
+        Self { output, secrets, asking: Mutex::new(()), failures: Mutex::default() }
     }
 }
 
@@ -50,7 +53,12 @@ impl Operator for People {
         match ending {
             Ending::Done(How::Now) => self.output.note(&format!("done   {id}  {took}")),
             Ending::Done(_) => self.output.note(&format!("done   {id}  by an earlier run")),
-            Ending::Failed(why) => self.output.warn(&format!("{id} failed: {}", escape::text(why))),
+            Ending::Failed(why) => {
+                let text = format!("{id} failed: {}", escape::text(why));
+                if self.failures.lock().unwrap_or_else(PoisonError::into_inner).insert(text.clone()) {
+                    self.output.warn(&text);
+                }
+            }
             Ending::Waiting(why) => self.output.warn(&format!("{id} needs a person: {}", escape::text(why))),
             Ending::Skipped(why) => self.output.note(&format!("skip   {id}  {}", escape::text(why))),
         }

@@ -32,6 +32,7 @@ struct Again {
     lacks: bool,
     /// Whether its rows were compared, not only counted.
     has_rows: bool,
+    rows: u64,
 }
 
 /// Compares the databases of `host` that an earlier rescue has loaded, and corrects its results.
@@ -69,6 +70,7 @@ pub fn compare(host: &mut Host, context: &Context, indexed: &IndexedRepository) 
         }
         job.not_compared.push(left_out(&check, again.has_rows));
         job.compared.databases += 1;
+        job.compared.rows += again.rows;
         context.output.note(&format!("{check} of {} was loaded before, and compared again", job.name));
     }
     for finding in host.jobs.iter_mut().flat_map(|job| &mut job.findings) {
@@ -112,7 +114,8 @@ fn compared(reading: &Reading<'_>, snapshot: &Snapshot, name: &str) -> Result<Ag
     let actions =
         actions(dump, manifest.as_ref(), &target).map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
     let secrets = Secrets::of(&DatabaseSettings::default())?;
-    let mut again = Again { differs: false, lacks: false, has_rows: false };
+    let rows = actions.iter().filter_map(|action| action.rows).sum();
+    let mut again = Again { differs: false, lacks: false, has_rows: false, rows };
     for action in actions.iter().filter(|action| action.id.contains(":verify")) {
         again.has_rows |= action.id.contains(":verify-rows:");
         match load::carry_out(reading, snapshot, action, &secrets) {

@@ -15,7 +15,7 @@ use crate::cli::commands::drill::show::objectives;
 use crate::cli::commands::plan::apply::holds;
 use crate::cli::commands::plan::operator::People;
 use crate::cli::commands::rescue::ask::Asked;
-use crate::cli::commands::rescue::{again, damaged, show};
+use crate::cli::commands::rescue::{again, damaged, room, show};
 use crate::cli::commands::runbook::begin::operator;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -163,6 +163,7 @@ pub fn prepare(
         plans.iter().try_for_each(|plan| expect_servers(plan, asked, context, indexed))?;
     }
     expect_room(&plans)?;
+    room::tell(&plans, &asked.shelf, context)?;
     let state_dir = context.state_dir()?;
     plans.iter().try_for_each(|plan| shelf::put(&state_dir, plan).map(drop))?;
     rescue.plans = plans.iter().map(|plan| plan.id.clone()).collect();

@@ -1,0 +1,56 @@
+//! Holds the dumps of a rescue against the free space of this machine's database servers.
+//!
+//! A loaded database may be smaller than its dump, or many times larger. An estimate must not prevent a
+//! recovery, so a lack of room is a warning. The data directory is taken to be where the lost server had it.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+
+use crate::cli::commands::rescue::show::space;
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::drill::rehearse::database_of;
+use crate::drill::rescues::{Loading, loaded};
+use crate::plan::artefact::Plan;
+use crate::plan::build::look::{LOADED_TIMES, existing};
+use crate::repo::choose::Shelf;
+use crate::sys::space::free;
+use crate::text::{escape, format};
+
+/// Says for each file system how much the databases need, and how much the files leave.
+pub fn tell(plans: &[&Plan], shelf: &Shelf, context: &Context) -> Result<(), Failure> {
+    let steps = plans.iter().flat_map(|plan| &plan.content.steps).filter(|step| step.id.ends_with(":begin"));
+    let dumps: BTreeSet<Loading> =
+        steps.filter_map(|step| Some((step.snapshot, database_of(step)?.to_owned()))).collect();
+    let mut by_device = BTreeMap::new();
+    for (id, name) in dumps.difference(&loaded(&context.state_dir()?)) {
+        let mut own = shelf.snapshots.iter().filter(|one| one.id == *id).flat_map(|one| &one.attachments);
+        let Some(dump) = own.find(|dump| dump.name == *name) else { continue };
+        let host = dump.details.get("host").map_or("localhost", String::as_str);
+        let is_here = host.starts_with('/') || ["localhost", "127.0.0.1", "::1"].contains(&host);
+        let place = dump.details.get("data_directory").filter(|_| is_here).map(|dir| existing(dir.as_ref()));
+        let Some((room, place)) = place.and_then(|place| Some((free(&place).ok()?, place))) else {
+            context.output.note(&format!("room for the database {} cannot be checked", escape::text(name)));
+            continue;
+        };
+        let (_, _, needed) = by_device.entry(room.device).or_insert((place, room.bytes, 0u64));
+        *needed += LOADED_TIMES * dump.files.iter().map(|file| file.bytes).sum::<u64>();
+    }
+    for (device, (place, free_bytes, needed)) in by_device {
+        let is_shared = |place: &str| free(Path::new(place)).is_ok_and(|room| room.device == device);
+        let files = space(plans).into_iter().filter(|space| is_shared(&space.place));
+        let left = free_bytes.saturating_sub(files.map(|space| space.needed_bytes).sum());
+        let text = format!(
+            "databases need about {} in {}, and {} are left for them",
+            format::size(needed),
+            escape::path(&place),
+            format::size(left)
+        );
+        if needed <= left {
+            context.output.note(&text);
+        } else {
+            context.output.warn(&format!("{text}: make room first, or the server may fill its disk"));
+        }
+    }
+    Ok(())
+}
