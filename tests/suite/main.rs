@@ -103,6 +103,7 @@ mod servers;
 mod setup;
 mod signals;
 mod sources;
+mod stock;
 mod system;
 mod thief;
 mod tidy;

@@ -36,7 +36,7 @@ clock() {
 /// How long a machine may take to boot.
 const BOOT_LIMIT: Duration = Duration::from_secs(120);
 
-struct Machine {
+pub struct Machine {
     nspawn: Child,
     /// Its first process.
     init: String,
@@ -44,7 +44,7 @@ struct Machine {
 
 impl Machine {
     /// Boots one; `None` where the system cannot boot containers, which is said.
-    fn boot(shared: &Path) -> Option<Self> {
+    pub fn boot(shared: &Path) -> Option<Self> {
         let mut command = Command::new("unshare");
         command.args(["--mount", "--propagation", "private", "bash", "-c", BOOT, "boot"]).arg(shared);
         let log = fs::File::create(shared.join("boot.log")).unwrap();
@@ -73,14 +73,14 @@ impl Machine {
     }
 
     /// Runs a script in it.
-    fn run(&self, script: &str) -> Run {
+    pub fn run(&self, script: &str) -> Run {
         let mut command = Command::new("nsenter");
         command.args(["-t", &self.init, "-m", "-u", "-i", "-n", "-p", "env", "-i", "HOME=/root", "TZ=UTC"]);
         command.args(["PATH=/usr/local/bin:/usr/sbin:/usr/bin", "bash", "-c", &format!("{CLOCK}{script}")]);
         finish(command)
     }
 
-    fn succeed(&self, script: &str) -> String {
+    pub fn succeed(&self, script: &str) -> String {
         let run = self.run(script);
         assert_eq!(run.status, Some(0), "{script}: {run:?}");
         run.stdout

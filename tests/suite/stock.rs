@@ -1,0 +1,118 @@
+//! A site is lost and comes back on an empty machine, with Debian's own database servers as they are
+//! installed. Both machines are containers (`nights`).
+
+use std::fs;
+use std::time::Instant;
+
+use crate::databases::{PG_MOVE, PG_SHOP};
+use crate::nights::Machine;
+use crate::servers::are_there;
+use crate::world::World;
+
+const CONFIG: &str = "
+[repository.main]
+url = '/shared/repo'
+identity_file = '/shared/identity'
+[job.site]
+host = 'web1'
+sources = '/srv/site'
+[job.mail]
+host = 'web1'
+sources = '/srv/mail'
+[job.shop]
+host = 'db1'
+[[job.shop.database]]
+name = 'main'
+engine = 'postgres'
+run_as = 'postgres'
+[[job.shop.database]]
+name = 'file'
+engine = 'sqlite'
+path = '/srv/app/app.db'
+[job.wiki]
+host = 'db1'
+[[job.wiki.database]]
+name = 'wiki'
+engine = 'mariadb'
+";
+
+/// Installing the packages starts their servers.
+const INSTALL: &str = "set -e; ln -s /shared/lifeboat /usr/local/bin/ -f; systemctl start postgresql mariadb";
+
+/// Fills the site, and backs it up while all three databases are written to.
+const LIVE: &str = r#"
+set -e; cd /; mkdir -p /etc/lifeboat /srv/{site,mail,app}; cp /shared/lifeboat.toml /etc/lifeboat/
+for file in /srv/{site,mail}/{1..20}; do head -c 50000 /dev/urandom > $file; done
+cp -a /srv /shared/
+runuser -u postgres -- psql -c "CREATE USER app PASSWORD 'secret'" -c 'CREATE DATABASE shop OWNER app'
+shop='psql -q -v ON_ERROR_STOP=1 postgres://app:secret@127.0.0.1/shop'
+$shop < /shared/shop.sql
+mariadb -e "CREATE DATABASE wiki; USE wiki; CREATE TABLE page (id INT PRIMARY KEY, n INT);
+  INSERT INTO page VALUES (1, 3), (2, 4); CREATE VIEW total AS SELECT SUM(n) FROM page;
+  CREATE USER app@localhost IDENTIFIED BY 'secret'; GRANT ALL ON wiki.* TO app@localhost"
+sqlite3 /srv/app/app.db 'PRAGMA journal_mode=wal; CREATE TABLE t(a); INSERT INTO t VALUES (42)'
+load() { until [ -e /run/enough ]; do echo "$1"; sleep 0.02; done; }
+load "$(cat /shared/move.sql)" | $shop & writers=$!
+load 'UPDATE page SET n = n + 2 * id - 3;' | mariadb wiki & writers+=" $!"
+load 'INSERT INTO t VALUES (1), (-1);' | sqlite3 -cmd '.timeout 60000' /srv/app/app.db & writers+=" $!"
+trap 'touch /run/enough' EXIT
+lifeboat backup --all
+lifeboat config publish
+touch /run/enough; for writer in $writers; do wait $writer; done"#;
+
+/// Asks as the applications do, with their passwords, for values that every transaction preserves.
+const ASK: &str = "
+psql -At postgres://app:secret@127.0.0.1/shop \
+  -c 'SELECT sum(balance), (SELECT moves FROM counted) - (SELECT count(*) FROM moved) FROM account'
+mariadb -N -uapp -psecret wiki -e 'SELECT * FROM total'";
+const ANSWER: &str = "10000|0\n7\n";
+
+const LIFEBOAT: &str = "LIFEBOAT_REPO=/shared/repo LIFEBOAT_IDENTITY_FILE=/shared/identity lifeboat";
+
+#[test]
+fn a_lost_site_comes_back_into_the_stock_servers_of_an_empty_machine() {
+    let programs = ["systemd-nspawn", "nsenter", "pg_ctlcluster", "mariadbd", "sqlite3"];
+    if !rustix::process::geteuid().is_root() || !are_there(&programs) {
+        return;
+    }
+    let world = World::new();
+    fs::copy(env!("CARGO_BIN_EXE_lifeboat"), world.path("lifeboat")).unwrap();
+    for (name, text) in [("lifeboat.toml", CONFIG), ("shop.sql", PG_SHOP), ("move.sql", PG_MOVE)] {
+        fs::write(world.path(name), text).unwrap();
+    }
+    let Some(old) = Machine::boot(&world.path("")) else { return };
+    old.succeed(INSTALL);
+    old.succeed(LIVE);
+    drop(old);
+
+    let Some(new) = Machine::boot(&world.path("")) else { panic!("the second machine does not boot") };
+    new.succeed(INSTALL);
+    let begun = Instant::now();
+    new.succeed("cd; lifeboat bootstrap /shared/repo --identity /shared/identity");
+    let told = new.succeed(&format!("cd; {LIFEBOAT} rescue --target /new --confirm $(hostname)"));
+    println!("two commands, {:.1} s", begun.elapsed().as_secs_f64());
+    assert!(told.contains("4 jobs restored, and everything") && told.contains("3 databases"), "{told}");
+    new.succeed("diff -r -x app /shared/srv /new/web1/srv");
+    assert_eq!(new.succeed("sqlite3 /new/db1/srv/app/app.db 'SELECT sum(a) FROM t'"), "42\n");
+    assert_eq!(new.succeed(ASK), ANSWER);
+    new.succeed(&format!("cd; {LIFEBOAT} plan init latest@web1/site --target bare-metal --output plan"));
+    new.succeed("grep '^read_back = true' ~/plan");
+    only_empty_servers_are_started(&new);
+
+    let shown = new.run(&format!(
+        "mount -t tmpfs -o size=1m none /var/lib/postgresql
+        LIFEBOAT_STATE_DIR=/root/other {LIFEBOAT} rescue --target /other --dry-run"
+    ));
+    assert_eq!(shown.stderr.matches("make room first").count(), 1, "{shown:?}");
+}
+
+fn only_empty_servers_are_started(machine: &Machine) {
+    let restores = ["main", "wiki"].map(|name| format!("{LIFEBOAT} database restore latest@db1 {name}"));
+    machine.succeed("systemctl stop 'postgresql*' mariadb");
+    for run in restores.iter().map(|restore| machine.run(restore)) {
+        assert!(run.status == Some(1) && run.stderr.contains("start a server, and repeat"), "{run:?}");
+    }
+    machine.succeed("pg_dropcluster $(ls /etc/postgresql) main && rm -r /var/lib/mysql");
+    restores.iter().for_each(|restore| drop(machine.succeed(restore)));
+    assert_eq!(machine.succeed(ASK), ANSWER);
+}
