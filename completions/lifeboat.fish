@@ -657,6 +657,7 @@ never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s n -l dry-run -d 'Show what would be freed, and delete nothing'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l delete-only -d 'Only delete, and leave the index to the next run: for a full store'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l take-over -d 'Take over from the machine that has pruned so far'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l delete-revoked -d 'Also delete snapshots that appeared after their key was removed'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s v -l verbose -d 'More detail; repeat for more'
@@ -1112,7 +1113,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l delete-objects -d 'Delete its contents, if the others have all of it'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l delete-objects -d 'Delete its contents, if the others have all of it; all copies are read and compared first'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s v -l verbose -d 'More detail; repeat for more'
