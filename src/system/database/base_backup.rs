@@ -8,6 +8,7 @@
 //! with the right to replicate.
 
 use crate::repo::attachment::{Attachment, ContributeError, Sink};
+use crate::system::database::caveats;
 use crate::system::database::client::{Source, fault, file};
 use crate::system::database::manifest::{Database, Manifest};
 use crate::system::database::postgres::{connection, psql, with_secrets};
@@ -15,6 +16,24 @@ use crate::system::database::postgres::{connection, psql, with_secrets};
 pub const FILE: &str = "base.tar";
 
 impl Source {
+    /// Names the unlogged tables, whose rows `pg_basebackup` leaves out.
+    fn name_unlogged(&self, into: &mut Attachment, sink: &mut dyn Sink) -> Result<(), ContributeError> {
+        let server = &self.spec.server;
+        let databases = "SELECT datname FROM pg_database WHERE datallowconn ORDER BY 1";
+        let query = "SELECT format('%s in %I', oid::regclass, current_database()) FROM pg_class \
+                     WHERE relkind = 'r' AND relpersistence = 'u' ORDER BY 1";
+        let mut tables = Vec::new();
+        for name in self.ask(psql(server, "postgres"), databases)?.lines() {
+            // A user who may replicate need not have access to every database.
+            let found = self.ask(psql(server, name), query);
+            let found = found.unwrap_or_else(|_| format!("any in {name} (which cannot be queried)"));
+            tables.extend(found.lines().map(str::to_owned));
+        }
+        let what = "unlogged tables are restored EMPTY (`method = \"dump\"` keeps their rows)";
+        caveats::record(into, sink, what, &tables);
+        Ok(())
+    }
+
     pub(super) fn dump_cluster(
         &self,
         into: &mut Attachment,
@@ -38,6 +57,7 @@ impl Source {
         }
         into.version = Some(version.to_owned());
         into.details.insert("system_identifier".into(), system.to_owned());
+        self.name_unlogged(into, sink)?;
         let mut arguments: Vec<String> = [
             "--pgdata=-",
             "--format=tar",

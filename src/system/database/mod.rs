@@ -12,6 +12,7 @@
 //! actions.
 
 pub mod base_backup;
+pub mod caveats;
 pub mod client;
 pub mod command;
 pub mod manifest;

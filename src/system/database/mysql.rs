@@ -20,6 +20,7 @@ use std::io::Read;
 
 use crate::repo::attachment::{Attachment, ContributeError, Sink};
 use crate::sys::command::Invocation;
+use crate::system::database::caveats;
 use crate::system::database::client::{Source, fault, file};
 use crate::system::database::manifest::{Database, Manifest};
 use crate::system::database::mysql::schema::Schema;
@@ -98,6 +99,10 @@ impl Source {
             sink.put(about, &mut head.chain(&mut split)).map_err(fault(&name))?;
             all.insert(name, std::mem::take(&mut split.contents));
         }
+        let indirect =
+            all.iter().flat_map(|(name, its)| its.indirect.iter().map(move |one| format!("{name}.{one}")));
+        let what = "these tables show rows that are stored elsewhere, so only their definitions are dumped";
+        caveats::record(into, sink, what, &indirect.collect::<Vec<_>>());
         into.position = position(&preamble, &split.tail);
         match schemas.iter().find(|schema| !all.contains_key(&schema.name)) {
             Some(schema) => Err(ContributeError(format!("the dump lacks the database {:?}", schema.name))),
@@ -179,10 +184,9 @@ impl Source {
             };
             // Without tables, their number is compared.
             let tables = (TABLES.to_owned(), contents.rows.len().to_string());
-            let expect = match self.spec.verify {
-                true => contents.rows.iter().map(count).chain([tables]).collect(),
-                false => BTreeMap::new(),
-            };
+            let own = contents.rows.iter().filter(|(table, _)| !contents.indirect.contains(*table));
+            let expect =
+                if self.spec.verify { own.map(count).chain([tables]).collect() } else { BTreeMap::new() };
             let file = format!("{file}.sql");
             manifest.databases.push(Database { name: schema.name.clone(), file, expect });
         }

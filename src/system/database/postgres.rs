@@ -25,6 +25,7 @@ use serde::Deserialize;
 use crate::repo::attachment::{Attachment, ContributeError, Sink};
 use crate::sys::command::Invocation;
 use crate::sys::dialogue::Dialogue;
+use crate::system::database::caveats;
 use crate::system::database::client::{Source, fault, file};
 use crate::system::database::manifest::{Database, Manifest};
 use crate::system::database::postgres::roles::Globals;
@@ -53,6 +54,9 @@ pub const TABLES: &str = "SELECT count(*) FROM pg_class c \
                           WHERE relkind IN ('r', 'p') AND relpersistence <> 't' \
                       AND relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema') \
                       AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
+const SUBSCRIPTIONS: &str = "SELECT format('%I in %I', subname, datname) FROM pg_subscription \
+    JOIN pg_database d ON d.oid = subdbid WHERE subenabled AND datname = current_database() ORDER BY 1";
+const DISABLED: &str = "these subscriptions are restored disabled (`lifeboat man databases` says what to do)";
 const MARK: &str = "--lifeboat-end-of-answer--";
 
 #[derive(Debug, Deserialize)]
@@ -240,6 +244,7 @@ impl Source {
         }
         let mut databases = Vec::new();
         let mut positions: Vec<String> = Vec::new();
+        let mut subscriptions = Vec::new();
         for group in &groups {
             let mut moments = Vec::new();
             for name in group {
@@ -249,12 +254,14 @@ impl Source {
                 into.details.insert(format!("lsn {}", moment.database), moment.position.clone());
                 positions.push(moment.position.clone());
                 databases.push(self.dump_database(moment, sink)?);
+                subscriptions.extend(moment.session.ask(SUBSCRIPTIONS)?.lines().map(str::to_owned));
                 moment.session.ask("COMMIT")?;
             }
             for moment in moments {
                 moment.session.close()?;
             }
         }
+        caveats::record(into, sink, DISABLED, &subscriptions);
         into.position = match (positions.first(), positions.last()) {
             (Some(first), Some(last)) if first != last => Some(format!("{first} to {last}")),
             (first, _) => first.cloned(),

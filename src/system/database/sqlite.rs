@@ -18,6 +18,7 @@ use std::path::Path;
 use crate::repo::attachment::{Attachment, ContributeError, Sink};
 use crate::sys::meta::owners::Owners;
 use crate::sys::space::free;
+use crate::system::database::caveats;
 use crate::system::database::client::{Source, fault, file};
 use crate::system::database::manifest::{Database, Manifest};
 use crate::system::database::spec::file_name;
@@ -78,6 +79,10 @@ impl Source {
         into.details.insert("owner".into(), format!("{user}:{group}"));
         into.details.insert("mode".into(), format!("{:o}", about.mode() & 0o777));
         self.expect_room(about.len())?;
+        if let Ok(real) = fs::read_link(path) {
+            let what = "its path is a symbolic link, and is restored as a regular file (name the real file)";
+            caveats::record(into, sink, what, &[format!("{shown} -> {}", real.display())]);
+        }
 
         let program = server.invocation("sqlite3", [""]).program;
         let query = if self.spec.verify { EXAMINE } else { "" };

@@ -24,6 +24,7 @@ use crate::repo::choose::describe;
 use crate::repo::choose::name::SnapshotName;
 use crate::repo::snapshot::Snapshot;
 use crate::system::action::Action;
+use crate::system::database::caveats;
 use crate::system::database::manifest::{self, Manifest};
 use crate::system::database::restore;
 use crate::text::escape;
@@ -40,6 +41,7 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
     if let Some(fault) = &attachment.fault {
         context.output.warn(&format!("the dump of {} is incomplete: {fault}", attachment.name));
     }
+    caveats::of(attachment).for_each(|text| context.output.warn(&escape::text(text)));
     let (manifest, unread) = match manifest_of(&reading, &snapshot, attachment) {
         Err(failure) if failure.kind() == ErrorKind::Damage => (None, Some(failure)),
         read => (read?, None),
@@ -115,8 +117,12 @@ impl Loading<'_> {
             let own = actions.iter().filter(|action| done.contains(action.id.as_str()) == is_there);
             own.filter_map(|action| restore::completes(&action.id)).collect::<Vec<_>>()
         };
-        let missing: String =
-            of(false).iter().map(|name| format!(" --only {}", escape::shell(name))).collect();
+        // A database whose tables are in place may still lack its views and routines.
+        let open = actions.iter().filter(|action| !done.contains(action.id.as_str()));
+        let open = open.filter_map(|action| Some(action.id.split_once(":programs:")?.1));
+        let open: BTreeSet<&str> = open.chain(of(false)).collect();
+        let lacking = format!("not completely restored: {}", Vec::from_iter(open.clone()).join(", "));
+        let missing: String = open.iter().map(|name| format!(" --only {}", escape::shell(name))).collect();
         if (of(true).is_empty() || self.reading.interrupt.is_set()) && !failures.is_empty() {
             let (first, hint, action) = failures.swap_remove(0);
             return Err(first.hint(hint.unwrap_or_else(|| next(action))));
@@ -127,8 +133,7 @@ impl Loading<'_> {
         };
         let mut failures: Vec<Failure> = failures.into_iter().map(told).collect();
         if !missing.is_empty() {
-            let what =
-                format!("the other databases are restored; mend this, and repeat the command with{missing}");
+            let what = format!("{lacking}; mend this, and repeat the command with{missing}");
             failures.push(Failure::new(ErrorKind::Partial, what));
         }
         Ok(failures)

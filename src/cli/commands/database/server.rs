@@ -98,7 +98,9 @@ fn mysql(engine: &str, root: &Path) -> String {
             false => format!("install the server of {engine}, then `systemctl start {engine}`"),
         };
     }
-    let start = format!("systemctl start {engine}");
+    let has_script_only = !is_there("run/systemd/system") && is_there(&format!("etc/init.d/{engine}"));
+    let start =
+        if has_script_only { format!("service {engine} start") } else { format!("systemctl start {engine}") };
     match is_there("var/lib/mysql/mysql") || !is_there("usr/bin/mariadb-install-db") {
         true => start,
         false => format!("mariadb-install-db --user=mysql && {start}"),

@@ -16,6 +16,8 @@ const PIECE_MAX_BYTES: u64 = 1 << 20;
 const PREAMBLE_MAX_BYTES: usize = 1 << 20;
 /// Bytes of the end that are kept: MariaDB writes its position there.
 const TAIL_BYTES: usize = 64 << 10;
+/// Engines that show rows which are stored elsewhere. The dump program leaves those rows out.
+const INDIRECT: [&str; 6] = ["MRG_MYISAM", "FEDERATED", "CONNECT", "OQGRAPH", "SPIDER", "VP"];
 
 /// The facts about one database, from the dump.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -24,6 +26,8 @@ pub struct Contents {
     pub rows: BTreeMap<String, u64>,
     /// Tables whose former rows are counted as well.
     pub with_history: BTreeSet<String>,
+    /// Tables that show rows which are stored elsewhere.
+    pub indirect: BTreeSet<String>,
     /// Statements for columns with a default from a sequence. Such a default names its database, so it is
     /// only set when the table is in its final place.
     pub defaults: String,
@@ -168,6 +172,8 @@ impl<R: Read> Split<R> {
         } else if let Some(rest) = line.strip_prefix("CREATE TABLE `") {
             self.table = identifier(rest);
             self.contents.rows.entry(self.table.clone()).or_default();
+        } else if is_indirect(&line) {
+            self.contents.indirect.insert(self.table.clone());
         } else if line.starts_with(") ") && line.contains(" WITH SYSTEM VERSIONING") {
             self.contents.with_history.insert(self.table.clone());
         } else if let Some((before, default, after)) = sequence_default(&line) {
@@ -187,6 +193,12 @@ impl<R: Read> Split<R> {
             self.insert = None;
         }
     }
+}
+
+/// True if `line` ends the definition of a table without rows of its own.
+fn is_indirect(line: &str) -> bool {
+    let engine = line.strip_prefix(") ENGINE=").and_then(|rest| rest.split([' ', ';']).next());
+    engine.is_some_and(|engine| INDIRECT.iter().any(|one| one.eq_ignore_ascii_case(engine)))
 }
 
 /// Splits a column's definition into the part before its default from a sequence, and that default.

@@ -8,15 +8,36 @@ use crate::system::database::client::{Source, fault, file};
 use crate::system::database::mysql::with_server;
 
 impl Source {
-    /// Dumps users and their grants.
+    /// Dumps users, their grants, and the definitions of foreign servers.
     pub(super) fn users(&self, client: &str, dump: &str, sink: &mut dyn Sink) -> Result<(), ContributeError> {
         let about = file("users.sql", "globals", "users");
         let text = if self.is_mariadb() {
-            self.ask(with_server(&self.spec.server, dump, &["--system=users", "--insert-ignore"]), "")?
+            let words = ["--system=users,servers", "--insert-ignore"];
+            let users = self.ask(with_server(&self.spec.server, dump, &words), "")?;
+            // Roles can be granted only while the dump's own role, which administers them, is active.
+            let (before, after) = users.split_at(users.rfind("\nSET ROLE NONE;").unwrap_or(users.len()));
+            [before, &self.public_grants(client)?, after].concat()
         } else {
-            self.mysql_users(client)?
+            self.mysql_users(client)? + &self.mysql_servers(client)?
         };
         sink.put(about, &mut without_logins(&text).as_bytes()).map(drop).map_err(fault("users"))
+    }
+
+    /// MariaDB's dump program leaves out grants to PUBLIC.
+    fn public_grants(&self, client: &str) -> Result<String, ContributeError> {
+        if self.rows(client, "SELECT 1 FROM mysql.user WHERE user = 'PUBLIC' AND host = ''")?.is_empty() {
+            return Ok(String::new());
+        }
+        let grants = self.rows(client, "SHOW GRANTS FOR PUBLIC")?;
+        Ok(grants.iter().flat_map(|row| ["\n".into(), row.join("\t"), ";".into()]).collect())
+    }
+
+    fn mysql_servers(&self, client: &str) -> Result<String, ContributeError> {
+        let query = "SELECT CONCAT('CREATE SERVER ', QUOTE(server_name), ' FOREIGN DATA WRAPPER ', \
+             QUOTE(wrapper), ' OPTIONS (HOST ', QUOTE(host), ', DATABASE ', QUOTE(db), ', USER ', \
+             QUOTE(username), ', PASSWORD ', QUOTE(password), ', SOCKET ', QUOTE(socket), ', OWNER ', \
+             QUOTE(owner), ', PORT ', port, ');') FROM mysql.servers ORDER BY server_name";
+        Ok(self.rows(client, query)?.iter().map(|row| row.join("\t") + "\n").collect())
     }
 
     /// MySQL has no program that dumps users, so they are queried one by one.

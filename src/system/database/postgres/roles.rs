@@ -40,10 +40,11 @@ impl Globals {
                     .map(|one| without_password(one))
                     .collect();
                 let block = format!(
-                    "IF to_regrole({}) IS NULL THEN\n{statement}\n{}\nELSE\n{}END IF;",
+                    "IF to_regrole({}) IS NULL THEN\n{statement}\n{}\nELSE\n{}{}END IF;",
                     literal(role),
                     its.join("\n"),
-                    unless_it_differs(&format!("the role {role}"), &has, &changes.join("\n"))
+                    unless_it_differs(&format!("the role {role}"), &has, &changes.join("\n")),
+                    first_password(role, &its).unwrap_or_default()
                 );
                 globals.roles.push_str(&block_of(&block));
             } else if let Some(space) = statement.strip_prefix("CREATE TABLESPACE ") {
@@ -71,6 +72,20 @@ impl Globals {
         }
         globals
     }
+}
+
+/// Gives the first superuser of a new cluster the password in `statements`, if it has none. On a server with
+/// databases, it may have none on purpose.
+fn first_password(role: &str, statements: &[&str]) -> Option<String> {
+    let (hash, _) = statements.first()?.split_once(" PASSWORD '")?.1.split_once('\'')?;
+    Some(format!(
+        "BEGIN IF EXISTS (SELECT FROM pg_authid WHERE oid = 10 AND oid = to_regrole({}) \
+         AND rolpassword IS NULL) AND NOT EXISTS (SELECT FROM pg_database \
+         WHERE datname NOT IN ('postgres', 'template0', 'template1'))\n\
+         THEN ALTER ROLE {role} PASSWORD '{hash}'; END IF;\n\
+         EXCEPTION WHEN insufficient_privilege THEN NULL; END;\n",
+        literal(role)
+    ))
 }
 
 /// Runs `changes`, and takes them back with a warning if they change more than settings where there were
@@ -149,7 +164,7 @@ mod tests {
         has("settings;\nALTER ROLE \"it''s\" WITH LOGIN VALID UNTIL ''x'';\nSELECT");
         has("CREATE ROLE b;\nALTER ROLE b SET x TO ''one\ntwo'';\nELSE\n");
         has(" END';\nGRANT b TO \"it's\" GRANTED BY postgres;\n");
-        assert_eq!(globals.roles.matches("SCRAM").count(), 1, "no warning shows it");
+        assert_eq!(globals.roles.matches("SCRAM").count(), 2, "no warning shows it");
         let spaces = "SELECT 'CREATE TABLESPACE fast OWNER b LOCATION ''/fast'';' WHERE NOT EXISTS \
             (SELECT FROM pg_tablespace WHERE quote_ident(spcname) = 'fast')\n\\gexec\n\
             GRANT ALL ON TABLESPACE fast TO b;\n";

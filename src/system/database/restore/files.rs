@@ -175,7 +175,7 @@ impl Restore<'_> {
         let target = self.target;
         let file = self.file("cluster")?;
         let Some(dir) = target.path.as_deref() else {
-            return wrong("a base backup is restored to a data directory: say which");
+            return wrong("a base backup is restored to a data directory: say which with --to");
         };
         let owner = target.run_as.as_deref().unwrap_or_default();
         let part = format!("{}/.lifeboat-restore", dir.trim_end_matches('/'));
@@ -208,7 +208,7 @@ impl Restore<'_> {
         let copy = self.files(COPY).next();
         let file = copy.map_or_else(|| self.file("dump"), |file| Ok(&file.path))?;
         let Some(path) = target.path.as_deref() else {
-            return wrong("a SQLite database is restored to a file: say which");
+            return wrong("a SQLite database is restored to a file: say which with --to");
         };
         let part = beside(path);
         let sqlite = |more: &[&str]| {
@@ -244,7 +244,7 @@ impl Restore<'_> {
         let target = self.target;
         let file = self.file("dump")?;
         let Some(path) = target.path.as_deref() else {
-            return wrong("a Redis database is restored to its server's directory: say which");
+            return wrong("a Redis database is restored to its server's directory: say which with --to");
         };
         let path = if path.ends_with(".rdb") {
             path.to_owned()

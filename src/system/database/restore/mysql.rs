@@ -49,10 +49,10 @@ printf '%s\n' "$complaint" "$found" >&2
 exit 1"#;
 
 /// Creates users, and grants rights to whatever exists. The dump may also contain rights to tables and
-/// routines that were deleted, and to databases that are not restored.
+/// routines that were deleted, and to databases that are not restored. An existing foreign server stays.
 const GRANT: &str = r#"
 said=$("$@" --force 2>&1 > /dev/null)
-wrong=$(printf '%s\n' "$said" | grep '^ERROR' | grep -Ev '^ERROR (1049|1146|1305) ')
+wrong=$(printf '%s\n' "$said" | grep '^ERROR' | grep -Ev '^ERROR (1049|1146|1305|1476) ')
 [ -z "$wrong" ] && exit 0
 printf '%s\n' "$wrong" >&2
 exit 1"#;
@@ -68,7 +68,8 @@ impl Restore<'_> {
             let compare = self.mysql_compare(stage);
             let last = if compare.is_some() { "verify" } else { "load" };
             actions.extend(compare);
-            let aside = if self.target.replace { ", and the old ones out of the way" } else { "" };
+            let aside = ", and the old ones out of the way; foreign keys to them are created again";
+            let aside = if self.target.replace { aside } else { "" };
             let title = format!("move the tables of {} into place{aside}", stage.name);
             let (id, last) = (format!("place:{}", stage.name), format!("{last}:{}", stage.name));
             places.push(self.action(&id, title, &[&last], self.mysql_move(stage)));
@@ -247,7 +248,8 @@ impl Restore<'_> {
         );
         let mut commands = vec![self.with_client(GENERATED, &[&query], None, Stdin::Nothing)];
         if self.target.replace {
-            let foreign = foreign_keys(name, old);
+            let usual = if self.engine == Engine::Mysql { "NO ACTION" } else { "RESTRICT" };
+            let foreign = foreign_keys(name, old, usual);
             commands.push(self.with_client(GENERATED, &[&foreign], None, Stdin::Nothing));
         }
         commands
@@ -295,16 +297,19 @@ fn identifier(column: &str) -> String {
 }
 
 /// Finds the statements that make foreign keys of other databases refer to `name` again: when its old tables
-/// were moved to `old`, the keys followed them.
-fn foreign_keys(name: &str, old: &str) -> String {
+/// were moved to `old`, the keys followed them. The `usual` rule is left out, because MariaDB would record
+/// it as another.
+fn foreign_keys(name: &str, old: &str, usual: &str) -> String {
     let list = |column: &str| format!("GROUP_CONCAT({} ORDER BY ordinal_position)", identifier(column));
     format!(
         "SET SESSION group_concat_max_len = 1073741824; \
          SELECT CONCAT('SET FOREIGN_KEY_CHECKS = 0; ALTER TABLE ', {schema}, '.', {table}, \
          ' DROP FOREIGN KEY ', {key}, '; ALTER TABLE ', {schema}, '.', {table}, \
          ' ADD CONSTRAINT ', {key}, ' FOREIGN KEY (', \
-         {columns}, ') REFERENCES ', {name}, '.', {referenced}, ' (', {referenced_columns}, ') ON DELETE ', \
-         delete_rule, ' ON UPDATE ', update_rule, ';') FROM information_schema.key_column_usage \
+         {columns}, ') REFERENCES ', {name}, '.', {referenced}, ' (', {referenced_columns}, ')', \
+         IF(delete_rule = '{usual}', '', CONCAT(' ON DELETE ', delete_rule)), \
+         IF(update_rule = '{usual}', '', CONCAT(' ON UPDATE ', update_rule)), ';') \
+         FROM information_schema.key_column_usage \
          JOIN information_schema.referential_constraints \
          USING (constraint_schema, constraint_name, table_name) \
          WHERE referenced_table_schema = {old} AND table_schema <> {old} \
@@ -325,9 +330,18 @@ fn foreign_keys(name: &str, old: &str) -> String {
 fn comparison(database: &Database) -> String {
     let query = |(query, text): (&String, &String)| {
         let (shown, expected) = (literal(query), literal(text));
+        // Older snapshots expect MERGE tables to be empty, because their dumps have no rows.
+        let empty = query.strip_prefix("SELECT COUNT(*) FROM `").filter(|_| text == "0");
+        let unless = empty.and_then(|rest| rest.strip_suffix('`')).map_or_else(String::new, |table| {
+            format!(
+                " AND NOT EXISTS (SELECT 1 FROM information_schema.tables WHERE table_schema = DATABASE() \
+                 AND table_name = {} AND engine = 'MRG_MyISAM')",
+                literal(&table.replace("``", "`"))
+            )
+        });
         format!(
             "SELECT CONCAT('expected ', {expected}, ', found ', found, ': ', {shown}) \
-             FROM (SELECT ({query}) AS found) AS one WHERE found <> {expected};\n"
+             FROM (SELECT ({query}) AS found) AS one WHERE found <> {expected}{unless};\n"
         )
     };
     database.expect.iter().map(query).collect()
