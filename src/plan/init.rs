@@ -195,6 +195,9 @@ fn disk_name(device: &Device, disk: &Disk) -> String {
 }
 
 fn files(context: &Context<'_>) -> String {
+    if databases::are_all(context) {
+        return String::new();
+    }
     let sources: Vec<&String> =
         context.snapshot.sources.iter().filter(|path| path.starts_with('/')).collect();
     let paths = if sources.is_empty() { r#"["/"]"#.to_owned() } else { format!("{sources:?}") };
@@ -210,8 +213,8 @@ owners = "numeric"   # as a whole machine needs it
                 NEVER_RESTORED.iter().copied().chain(torn.iter().map(String::as_str)).collect::<Vec<_>>(),
             torn = if torn.is_empty() { "" } else { "; databases, which have dumps" },
         ),
-        TargetKind::RunningSystem if is_known || !torn.is_empty() => {
-            let keeps = if is_known { CONVERGE_KEEPS } else { &[] };
+        TargetKind::RunningSystem if is_known || !context.snapshot.attachments.is_empty() => {
+            let keeps = if is_known { CONVERGE_KEEPS } else { &["/.lifeboat"] };
             let exclude: Vec<&str> = keeps.iter().copied().chain(torn.iter().map(String::as_str)).collect();
             let needs = if is_known { "needs = [\"packages\"]\n" } else { "" };
             format!("{needs}exclude = {exclude:?}\n")

@@ -27,6 +27,14 @@ fn dumps(snapshot: &Snapshot) -> Vec<&Attachment> {
     snapshot.attachments.iter().filter(is_dump).collect()
 }
 
+/// True if the plan has nothing to restore but databases. Their dumps are streamed, not written as files.
+pub fn are_all(context: &Context<'_>) -> bool {
+    context.kind == TargetKind::RunningSystem
+        && context.state.is_none()
+        && context.snapshot.sources.iter().all(|path| path.starts_with("/.lifeboat/"))
+        && !dumps(context.snapshot).is_empty()
+}
+
 /// The directory of the server that `dump` came from, if its files cannot be used.
 fn directory(dump: &Attachment) -> Option<&str> {
     let is_server = matches!(dump.engine.as_deref(), Some("postgres" | "mysql" | "mariadb"));
@@ -90,7 +98,10 @@ pub fn write(context: &Context<'_>) -> String {
         return rebuilt(context, &dumps);
     }
     let in_sandbox = context.kind == TargetKind::Sandbox;
-    let mut text = String::from("[component.databases]\nkind = \"databases\"\nneeds = [\"files\"]\n");
+    let mut text = String::from("[component.databases]\nkind = \"databases\"\n");
+    if !are_all(context) {
+        text += "needs = [\"files\"]\n";
+    }
     let mut left: Vec<&str> = Vec::new();
     for dump in &dumps {
         let engine = dump.engine.as_deref().unwrap_or_default();

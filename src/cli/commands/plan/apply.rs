@@ -103,6 +103,13 @@ fn warn(record: &RunRecord, context: &Context) {
         let (run, when) = (escape::text(&record.run), format::timestamp(record.finished));
         context.output.warn(&format!("run {run} did this already at {when}; nothing was done now"));
     }
+    let mut reasons = record.steps.iter().filter_map(|step| step.why.as_deref());
+    if reasons.any(|why| why.contains("these databases already exist")) {
+        context.output.warn(
+            "to replace existing databases, and LOSE what they have now, set `method = \"replace\"` in \
+             their component and apply the plan file again; `lifeboat database restore` loads single ones",
+        );
+    }
     for warning in &record.warnings {
         context.output.warn(&escape::text(warning));
     }

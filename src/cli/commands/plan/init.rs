@@ -40,7 +40,7 @@ pub fn run(args: &InitArgs, context: &Context) -> CommandResult {
         _ if !has_state => {
             context.output.note(
                 "the snapshot has no system state (see `lifeboat backup --system`), so the plan restores \
-                 files only",
+                 no packages, accounts or services",
             );
             None
         }
