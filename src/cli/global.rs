@@ -9,6 +9,7 @@ use clap::{ArgAction, Args, ValueEnum};
 
 use crate::base::time::Timestamp;
 use crate::cli::values::{parse_size, parse_time};
+use crate::text::escape::shell;
 
 /// The heading in the help for options that every command has.
 pub const GLOBAL_HEADING: &str = "Global options";
@@ -114,4 +115,17 @@ pub enum ColorWhen {
     Always,
     /// Never
     Never,
+}
+
+/// The options that opened the repository: the configuration may refer to keys that are not here yet.
+pub fn opening_options(url: Option<&str>, global: &GlobalArgs) -> String {
+    let path = |path: &PathBuf| path.to_string_lossy().into_owned();
+    let repo = url.map(str::to_owned).or_else(|| global.repo.clone());
+    let identities = global.identity.iter().map(|file| ("--identity", path(file)));
+    let words = repo.into_iter().map(|url| ("--repo", url)).chain(identities);
+    let words = words.chain(global.passphrase_file.iter().map(|file| ("--passphrase-file", path(file))));
+    let words =
+        words.chain(global.passphrase_command.iter().map(|text| ("--passphrase-command", text.clone())));
+    let words = words.chain(global.config.iter().map(|file| ("--config", path(file))));
+    words.map(|(option, value)| format!(" {option} {}", shell(&value))).collect()
 }

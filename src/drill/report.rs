@@ -66,7 +66,7 @@ pub fn summary(drill: &Drill) -> String {
         "{back}. Compared: {}, {}, {}. The oldest data is {} old. Not compared: {}.",
         counted(sum(|one| one.compared.files), "file", "files"),
         format::size(sum(|one| one.compared.bytes)),
-        counted(sum(|one| one.compared.databases), "database", "databases"),
+        counted(sum(|one| one.compared.databases), "database dump", "database dumps"),
         format::seconds(oldest as f64),
         not_compared(all),
     )
@@ -112,7 +112,7 @@ pub fn report(drill: &Drill, signature: &str) -> Report {
             pair("signature", signature),
         ]),
     );
-    let titles = vec!["RESULT", "WHAT", "SNAPSHOT", "DATA OF (UTC)", "FILES", "SIZE", "DATABASES"];
+    let titles = vec!["RESULT", "WHAT", "SNAPSHOT", "DATA OF (UTC)", "FILES", "SIZE", "DUMPS"];
     let rows = drill.rehearsals.iter().map(recovered).collect();
     report.add("What was recovered and compared", Body::Records { titles, rows });
     let titles = vec!["WHAT", "RPO", "DATA'S AGE", "RTO", "RECOVERY", "MACHINE", "WAITING", "COMPARING"];

@@ -35,6 +35,8 @@ impl Lapse<'_> {
 
 /// The text below the subject: first what was tried, then the command, because text messages are cut off.
 pub fn advice(tried: &str, command: &str) -> String {
+    // Programs such as psql continue a message on a line that begins with a tab, which may be escaped.
+    let tried = tried.replace("\n\t", " ").replace("\n\\t", " ");
     let (first, rest) = tried.trim().split_once('\n').unwrap_or((tried.trim(), ""));
     let parts = [first, &format!("Type: {command}"), rest.trim()];
     parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join("\n\n")

@@ -165,3 +165,98 @@ fn a_base_backup_needs_room_and_is_repeated_over_its_own_leftovers_only() {
         $load && exit 1; ls new/PG_VERSION new/global/pg_control"#;
     crate::restoring::in_namespace(&world, script);
 }
+
+/// Rescues, loses `gone` by `lose`, and expects the next rescue to print a command that brings it back.
+fn rescue_twice(world: &World, lose: impl Fn() -> String) -> String {
+    let rescue = ["rescue", "--target", "new", "--identity", "identity", "--confirm", &this_machine()];
+    let first = run(world, &rescue);
+    assert_eq!(first.status, Some(0), "{first:?}");
+    lose();
+    let second = run(world, &rescue);
+    assert_eq!(second.status, Some(3), "{second:?}");
+    let command = second.stderr.lines().find_map(|line| line.strip_prefix("  lifeboat ")).unwrap();
+    assert!(command.contains("main --only gone ") && command.contains("--identity"), "{second:?}");
+    let loaded = run(world, &command.split(' ').collect::<Vec<_>>());
+    assert_eq!(loaded.status, Some(0), "{loaded:?}");
+    first.stdout
+}
+
+#[test]
+fn public_grants_foreign_servers_and_merge_tables_of_mariadb_come_back() {
+    if !are_there(MARIADB_PROGRAMS) {
+        return;
+    }
+    let world = World::new();
+    let server = mariadb_new(&world.path("one"));
+    let ask = |sql: &str| mariadb_ask(&server.dir, sql);
+    ask("CREATE DATABASE d; CREATE DATABASE gone; USE d; CREATE TABLE m1(a INT) ENGINE=MyISAM;
+         INSERT m1 VALUES (1); CREATE TABLE mm(a INT) ENGINE=MERGE UNION=(m1);
+         CREATE TABLE p(id INT PRIMARY KEY);
+         CREATE TABLE gone.c(id INT, KEY k(id), FOREIGN KEY (id) REFERENCES d.p(id) ON DELETE CASCADE);
+         GRANT SELECT ON d.* TO PUBLIC; CREATE ROLE r; GRANT r TO PUBLIC;
+         CREATE SERVER sv FOREIGN DATA WRAPPER mysql OPTIONS (HOST 'far')");
+    let all = "SHOW GRANTS FOR PUBLIC; SELECT * FROM mysql.servers, d.mm; SHOW CREATE TABLE gone.c";
+    let before = ask(all);
+    configure(&world, &format!("engine = 'mariadb'\nsocket = {:?}\nuser = 'root'", server.dir.join("s")));
+    assert_eq!(run(&world, &["backup", "db"]).status, Some(0));
+    ask("REVOKE SELECT ON d.* FROM PUBLIC; DROP ROLE r; DROP SERVER sv; DROP DATABASE gone; DROP DATABASE d");
+    rescue_twice(&world, || ask("DROP DATABASE gone"));
+    let replaced = run(&world, &["database", "restore", "main", "--only", "d", "--replace"]);
+    assert_eq!(replaced.status, Some(0), "{replaced:?}");
+    assert_eq!(ask(all), before);
+    let plan = run(&world, &["plan", "init", "latest", "-t", "running-system"]).stdout;
+    assert!(plan.contains("[component.databases]") && !plan.contains("[component.files]"), "{plan}");
+    std::fs::write(world.path("plan.toml"), plan).unwrap();
+    assert_eq!(run(&world, &["plan", "build", "plan.toml"]).status, Some(0));
+}
+
+#[test]
+fn what_postgres_restores_differently_is_named_and_a_new_cluster_gets_its_password() {
+    if !are_there(PG_PROGRAMS) {
+        return;
+    }
+    let world = World::new();
+    let server = pg_new(&world.path("one"));
+    let ask = |sql: &str| pg_ask(&server.dir, "postgres", sql);
+    for sql in ["CREATE DATABASE d", "CREATE DATABASE gone", "ALTER ROLE postgres PASSWORD 'zz'"] {
+        ask(sql);
+    }
+    let in_d = |sql: &str| pg_ask(&server.dir, "d", sql);
+    in_d("CREATE UNLOGGED TABLE fast(a int)");
+    in_d("CREATE SUBSCRIPTION feed CONNECTION 'host=/none' PUBLICATION p WITH (connect = false)");
+    in_d("ALTER SUBSCRIPTION feed ENABLE");
+    let password = || ask("SELECT rolpassword FROM pg_authid WHERE rolname = 'postgres'");
+    let before = password();
+    let reach = format!("engine = 'postgres'\nsocket = {:?}\nuser = 'postgres'\n", server.dir);
+    for (method, named) in [("base", "fast in d"), ("dump", "feed in d")] {
+        configure(&world, &format!("{reach}method = '{method}'"));
+        expect_caveat(&world, named);
+    }
+    in_d("ALTER SUBSCRIPTION feed DISABLE; ALTER SUBSCRIPTION feed SET (slot_name = NONE)");
+    in_d("DROP SUBSCRIPTION feed");
+    for sql in ["DROP DATABASE d", "DROP DATABASE gone", "ALTER ROLE postgres PASSWORD NULL"] {
+        ask(sql);
+    }
+    let report = rescue_twice(&world, || ask("DROP DATABASE gone"));
+    assert!(report.contains("subscriptions"), "{report}");
+    assert_eq!(password(), before);
+}
+
+fn expect_caveat(world: &World, named: &str) {
+    for words in [&["backup", "db"][..], &["database", "restore", "main", "--dry-run"]] {
+        let told = run(world, words);
+        assert!(told.stderr.contains(named), "{told:?}");
+    }
+}
+
+#[test]
+fn a_sqlite_path_that_is_a_link_is_named() {
+    if !are_there(&["sqlite3"]) {
+        return;
+    }
+    let world = World::new();
+    std::fs::write(world.path("real.db"), "").unwrap();
+    std::os::unix::fs::symlink("real.db", world.path("link.db")).unwrap();
+    configure(&world, &format!("engine = 'sqlite'\npath = {:?}", world.path("link.db")));
+    expect_caveat(&world, "link.db -> real.db");
+}

@@ -219,7 +219,7 @@ fn among_several_lost_hosts_the_user_chooses_with_the_command_that_is_shown() {
     if has_script() {
         let forced = new.command(&[&words[..], &["--force"]].concat());
         fs::remove_file(new.path(".config/lifeboat/lifeboat.toml")).unwrap();
-        let run = on_a_terminal(&forced, "Which host is lost? ", &["db1"]);
+        let run = on_a_terminal(&forced, "Which one is for this machine? ", &["db1"]);
         assert_eq!(run.status, Some(0), "{run:?}");
         assert!(run.stdout.contains("the configuration is that of db1"), "{run:?}");
     }

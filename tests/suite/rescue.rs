@@ -134,7 +134,7 @@ fn one_command_brings_every_job_of_every_host_back_and_says_what_it_compared() {
     let summary = record["summary"].as_str().unwrap();
     assert!(summary.contains("only its tables and row counts were compared"), "{summary}");
     assert!(
-        summary.starts_with("3 jobs restored, and everything") && summary.contains("2 databases"),
+        summary.starts_with("3 jobs restored, and everything") && summary.contains("2 database dumps"),
         "{summary}"
     );
     let jobs = record["rehearsals"].as_array().unwrap();
@@ -269,7 +269,7 @@ fn a_rescue_that_is_repeated_once_a_server_is_up_keeps_what_it_loaded_before() {
             let told = format!("database {database} was loaded before, and compared again");
             assert!(run.stderr.contains(&told), "{told}: {run:?}");
         }
-        assert!(run.stdout.contains("3 databases"), "{run:?}");
+        assert!(run.stdout.contains("3 database dumps"), "{run:?}");
         assert_eq!(mariadb_ask(&maria.dir, "SELECT id FROM wiki.page"), "1");
     }
     pg_ask(&lost.server.dir, "shop", "DROP TABLE moved; UPDATE account SET balance = 7 WHERE id = 7");
@@ -294,7 +294,7 @@ fn databases_of_two_hosts_that_would_meet_in_one_server_are_named_before_anythin
     pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
     let target = lost.path("new");
     let words = ["rescue", "db1", "db2", "--target", text(&target)];
-    let clash = "db1/shop has a database shop for the same server, which is loaded";
+    let clash = "db1/shop has a database shop for the same server, and comes first";
     let shown = lost.run(&[&words[..], &["--dry-run"]].concat());
     assert!(shown.stdout.contains(&format!("MISSING   db2/other: other: {clash}")), "{shown:?}");
     let run = lost.run(&[&words[..], &["--confirm", &this_machine()]].concat());
@@ -555,7 +555,7 @@ fn a_lost_site_is_back_and_compared_after_two_commands() {
     println!("two commands, {:.1} s", begun.elapsed().as_secs_f64());
     let summary = document(&run)["summary"].as_str().unwrap().to_owned();
     assert!(
-        summary.starts_with("4 jobs restored, and everything") && summary.contains("3 databases"),
+        summary.starts_with("4 jobs restored, and everything") && summary.contains("3 database dumps"),
         "{summary}"
     );
     fs::rename(new.path("restored"), lost.path("new")).unwrap();
@@ -583,7 +583,7 @@ fn the_starter_for_a_lost_site_brings_all_of_it_back_and_reports_what_was_compar
     let target = format!("target={}", lost.path("new").display());
     let report = carry_out(&lost, "full-site-loss", &[&target]);
     lost.assert_back(&before);
-    for part in ["Recovered after", "3 jobs restored, and everything", "2 databases", "Not compared: "] {
+    for part in ["Recovered after", "3 jobs restored, and everything", "2 database dumps", "Not compared: "] {
         assert!(report.contains(part), "{part}: {report}");
     }
     let told = lost.site.told();

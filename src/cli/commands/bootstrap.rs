@@ -15,6 +15,7 @@ use crate::cli::choosing::{self, FilterArgs};
 use crate::cli::commands::rescue;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::global::opening_options;
 use crate::cli::published::{CONFIGURATION, RUNBOOKS};
 use crate::cli::secrets::OtherKeys;
 use crate::cli::settings::model::Settings;
@@ -82,7 +83,7 @@ pub fn bring_back(args: &Args, kit: Option<&Path>, context: &Context) -> Command
     }
     let missing = next::missing(&mut settings.clone());
     let shelf = choosing::select(context, &repository, &[], &FilterArgs::default())?;
-    let options = next::options(args.url.as_deref(), &context.global);
+    let options = opening_options(args.url.as_deref(), &context.global);
     if let Some(host) = &host {
         let lacking = rescue::missing::missing(context, &repository, &shelf, Some(host))?;
         let findings = lacking.into_iter().flat_map(|(_, job)| job.findings);

@@ -87,7 +87,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let activity = Activity::of_repository("restore", &choice);
     match rescue(args, context) {
         Ok(Some(drill)) => {
-            drill.rehearsals.iter().for_each(|one| finish::tell(one, &activity, context));
+            drill.rehearsals.iter().for_each(|one| finish::tell(one, &drill.id, &activity, context));
             Ok(drill.result.kind().map_or(Outcome::Done, Outcome::Told))
         }
         Ok(None) => Ok(Outcome::Done),
@@ -140,6 +140,7 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
     }
     let confirmed: Vec<String> = args.confirm.iter().cloned().collect();
     let mut drill = carry::carry_out(&mut rescue, (hosts, is_new), &confirmed, context, &indexed)?;
+    drill.rehearsals.iter_mut().for_each(|job| show::annotate(job, &asked.shelf));
     drill.conclude(&operator(None), SystemClock.now());
     finish::keep(&mut drill, indexed.repository(), &state_dir, context)?;
     rescue.remove(&state_dir)?;

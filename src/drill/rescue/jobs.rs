@@ -48,7 +48,7 @@ pub fn keep_apart<'a: 'j, 'j>(jobs: impl Iterator<Item = &'j mut Job<'a>>) {
                 let clash = places.iter().find_map(|place| Some((place.last()?, taken.get(place)?)));
                 if let Some((database, other)) = clash {
                     let why = format!(
-                        "{other} has a database {database} for the same server, which is loaded; {ELSEWHERE}"
+                        "{other} has a database {database} for the same server, and comes first; {ELSEWHERE}"
                     );
                     clashes.push((dump.name.clone(), why));
                     return false;

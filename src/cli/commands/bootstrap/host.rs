@@ -11,6 +11,8 @@ use crate::runbook::library;
 use crate::text::escape::{self, shell};
 use crate::text::format;
 
+const WHICH: &str = "say which one is for this machine; `rescue` restores every host with any of them";
+
 /// The host whose configuration is wanted: `named`, the only one, this machine, or whichever is typed.
 pub fn lost(
     named: Option<&str>,
@@ -40,7 +42,8 @@ pub fn lost(
     if !context.output.json {
         let list: String =
             dated.iter().map(|(host, when)| format!("  {}, {when}\n", escape::text(host))).collect();
-        match answer(&format!("The repository has the configurations of:\n{list}Which host is lost? "), "") {
+        let heading = "The repository has these configurations; `rescue` restores every host with any";
+        match answer(&format!("{heading}:\n{list}Which one is for this machine? "), "") {
             Ok(typed) if hosts.contains(&typed) => return Ok(Some(typed)),
             Err(failure) if failure.kind() == ErrorKind::Interrupted => return Err(failure),
             _ => {}
@@ -50,7 +53,7 @@ pub fn lost(
     let command = words.collect::<Vec<_>>().join(" ");
     let commands = dated.iter().map(|(host, when)| format!("\n  {command} --host {}  # {when}", shell(host)));
     Err(Failure::usage("the repository has the configurations of several hosts")
-        .hint(format!("say which one is lost:{}", commands.collect::<String>())))
+        .hint(format!("{WHICH}:{}", commands.collect::<String>())))
 }
 
 fn published_when(host: &str, repository: &Repository) -> String {

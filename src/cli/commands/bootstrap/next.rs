@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use crate::cli::global::GlobalArgs;
 use crate::cli::settings::model::Settings;
 use crate::notify::model::SecretSource;
 use crate::repo::choose::Shelf;
@@ -11,19 +10,6 @@ use crate::text::escape::shell;
 
 /// The directory for restored files: never over files that a new machine needs to run.
 const TARGET: &str = "restored";
-
-/// The options that opened the repository: the configuration may refer to keys that are not here yet.
-pub fn options(url: Option<&str>, global: &GlobalArgs) -> String {
-    let path = |path: &std::path::PathBuf| path.to_string_lossy().into_owned();
-    let repo = url.map(str::to_owned).or_else(|| global.repo.clone());
-    let identities = global.identity.iter().map(|file| ("--identity", path(file)));
-    let words = repo.into_iter().map(|url| ("--repo", url)).chain(identities);
-    let words = words.chain(global.passphrase_file.iter().map(|file| ("--passphrase-file", path(file))));
-    let words =
-        words.chain(global.passphrase_command.iter().map(|text| ("--passphrase-command", text.clone())));
-    let words = words.chain(global.config.iter().map(|file| ("--config", path(file))));
-    words.map(|(option, value)| format!(" {option} {}", shell(&value))).collect()
-}
 
 /// The command that brings back the jobs of `settings`, or of every host; then the hosts it leaves out.
 pub fn commands(

@@ -18,8 +18,8 @@ use crate::text::escape;
 
 const FINDINGS_TOLD: usize = 20;
 
-/// Records one rehearsal, and raises its event.
-pub fn tell(one: &Rehearsal, of_repository: &Activity, context: &Context) {
+/// Records one rehearsal of the drill `id`, and raises its event.
+pub fn tell(one: &Rehearsal, id: &str, of_repository: &Activity, context: &Context) {
     let own = notifying::host(context);
     let is_own = one.snapshots.iter().all(|tested| tested.host == own);
     let name = one.job.clone().filter(|_| is_own).unwrap_or_else(|| one.name.clone());
@@ -39,10 +39,10 @@ pub fn tell(one: &Rehearsal, of_repository: &Activity, context: &Context) {
     notifying::note(context, &activity, recorded, status, &text);
     let command = match one.verdict() {
         Verdict::Passed => return notifying::tell(context, &activity, outcome, &text),
-        Verdict::Damage => "lifeboat check --read-data",
-        Verdict::ObjectiveMissed | Verdict::Partial => "lifeboat drill report",
+        Verdict::Damage => "lifeboat check --read-data".to_owned(),
+        Verdict::ObjectiveMissed | Verdict::Partial => format!("lifeboat drill report {id}"),
     };
-    notifying::tell(context, &activity, outcome, &advice(&text, command));
+    notifying::tell(context, &activity, outcome, &advice(&text, &command));
 }
 
 /// The record of a drill or rescue on this machine, without its results.
@@ -75,7 +75,8 @@ pub fn keep(
         let told = escape::text(failure.message());
         context.output.warn(&format!("the evidence is kept on this machine only: {told}"));
     }
-    let report = report(drill, &format!("{}; `lifeboat drill verify` checks it", file.display()));
+    let file = escape::shell(&file.to_string_lossy());
+    let report = report(drill, &format!("to check it: lifeboat drill verify {file}"));
     match context.output.json {
         true => context.output.document(drill)?,
         false => context.output.text(&report.text(context.output.width, context.output.style))?,

@@ -50,7 +50,7 @@ pub fn run(args: &RunArgs, context: &Context) -> CommandResult {
     match drill(args, context, &choice) {
         Ok(drill) => {
             notifying::resolve(context, &activity, None);
-            drill.rehearsals.iter().for_each(|one| tell(one, &activity, context));
+            drill.rehearsals.iter().for_each(|one| tell(one, &drill.id, &activity, context));
             Ok(drill.result.kind().map_or(Outcome::Done, Outcome::Told))
         }
         Err(failure) => {

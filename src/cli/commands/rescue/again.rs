@@ -17,6 +17,7 @@ use crate::drill::rescues::{Loading, loaded};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::{self, Snapshot};
 use crate::system::database::restore::{Target, actions};
+use crate::text::escape::shell;
 
 /// A part of the message of a load that would have to replace databases.
 const EXISTS: &str = "these databases already exist:";
@@ -24,10 +25,14 @@ const EXISTS: &str = "these databases already exist:";
 pub const OCCUPIED: &str = "this dump was not loaded, because the server already has";
 /// The beginning of every finding about a database that an earlier rescue has loaded.
 pub const BEFORE: &str = "it was loaded before";
+/// Precedes the command in a finding about databases that are gone.
+pub const LOAD: &str = "; to load: ";
 
 /// The result of comparing a loaded database again.
 struct Again {
     differs: bool,
+    /// Databases that the server no longer has.
+    missing: Vec<String>,
     /// Whether a table is missing.
     lacks: bool,
     /// Whether its rows were compared, not only counted.
@@ -54,6 +59,19 @@ pub fn compare(host: &mut Host, context: &Context, indexed: &IndexedRepository) 
                 continue;
             }
         };
+        if !again.missing.is_empty() {
+            let only: Vec<String> = again.missing.iter().map(|name| shell(name)).collect();
+            let command = format!(
+                "lifeboat database restore {} {} --only {}",
+                id.short(),
+                shell(name),
+                only.join(" --only ")
+            );
+            let verb = if only.len() == 1 { "is" } else { "are" };
+            finding.verdict = Verdict::Partial;
+            finding.why = format!("{BEFORE}, and {} {verb} missing by now{LOAD}{command}", only.join(", "));
+            continue;
+        }
         if again.lacks {
             // People may have deleted it, or it was lost: only they can tell.
             finding.verdict = Verdict::Partial;
@@ -112,11 +130,14 @@ fn compared(reading: &Reading<'_>, snapshot: &Snapshot, name: &str) -> Result<Ag
     let actions =
         actions(dump, manifest.as_ref(), &target).map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
     let secrets = Secrets::of(&DatabaseSettings::default())?;
-    let mut again = Again { differs: false, lacks: false, has_rows: false };
+    let mut again = Again { differs: false, missing: Vec::new(), lacks: false, has_rows: false };
     for action in actions.iter().filter(|action| action.id.contains(":verify")) {
         again.has_rows |= action.id.contains(":verify-rows:");
         match load::carry_out(reading, snapshot, action, &secrets) {
             Ok(_) => {}
+            Err(failure) if is_absent(failure.message()) => {
+                again.missing.extend(action.id.split_once(":verify:").map(|(_, name)| name.to_owned()));
+            }
             Err(failure) if is_dropped(failure.message()) => again.lacks = true,
             Err(failure) if failure.message().contains("the data differ from the dump") => {
                 again.differs = true
@@ -125,6 +146,11 @@ fn compared(reading: &Reading<'_>, snapshot: &Snapshot, name: &str) -> Result<Ag
         }
     }
     Ok(again)
+}
+
+/// Whether a comparison failed because the server has no such database.
+fn is_absent(message: &str) -> bool {
+    message.contains("no rows returned for") || message.contains("Unknown database")
 }
 
 /// Whether a comparison failed because a table was dropped.

@@ -11,9 +11,11 @@ use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::walk::look_up;
+use crate::cli::commands::database::server::how_to_start;
 use crate::cli::commands::rescue::again;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
+use crate::cli::global::opening_options;
 use crate::drill::prepare::FILES;
 use crate::drill::record::{Drill, Finding, Rehearsal, Tested, Verdict};
 use crate::drill::rescue::jobs::ELSEWHERE;
@@ -29,6 +31,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
 use crate::restore::options::literal_pattern;
 use crate::sys::clock::SystemClock;
+use crate::system::database::caveats;
 use crate::system::database::restore::WITHOUT_SPACES;
 use crate::text::escape::{self, shell};
 use crate::text::format;
@@ -66,7 +69,7 @@ pub fn plan(target: &Path, hosts: &[Host], plans: &[&Plan], context: &Context) -
     }
     let mut table = Table::new().words("JOB", Shrink::Never).words("SNAPSHOT", Shrink::Never);
     table = table.words("DATA OF", Shrink::Never).numbers("AGE").numbers("FILES").numbers("SIZE");
-    table = table.numbers("DATABASES").numbers("OVERWRITES");
+    table = table.numbers("DUMPS").numbers("OVERWRITES");
     for host in hosts {
         for job in &host.jobs {
             job.snapshots.iter().for_each(|own| table.row(row(job, own, host.plan.as_ref())));
@@ -129,6 +132,20 @@ fn row(job: &Rehearsal, own: &Tested, plan: Option<&Plan>) -> [String; 8] {
     ]
 }
 
+/// Adds the caveats of its dumps to the record of `job`, and the commands that start missing servers.
+pub fn annotate(job: &mut Rehearsal, shelf: &Shelf) {
+    let own = shelf.snapshots.iter().filter(|one| job.snapshots.iter().any(|own| own.id == one.id));
+    for dump in own.flat_map(|one| &one.attachments) {
+        job.not_compared.extend(caveats::of(dump).cloned());
+        let check = format!("database {}", dump.name);
+        for finding in job.findings.iter_mut().filter(|finding| finding.check == check) {
+            if let Some(how) = how_to_start(dump.engine.as_deref().unwrap_or_default(), &finding.why) {
+                finding.why = format!("{}; {how}", finding.why.trim_end());
+            }
+        }
+    }
+}
+
 /// Prints commands for everything that could not be restored or compared completely.
 pub fn next(
     drill: &Drill,
@@ -146,7 +163,9 @@ pub fn next(
                 // A database is there.
                 continue;
             }
-            if let Some(name) = finding.check.strip_prefix("database ") {
+            if let Some((_, command)) = finding.why.split_once(again::LOAD) {
+                databases.insert(command.to_owned());
+            } else if let Some(name) = finding.check.strip_prefix("database ") {
                 let found = holder(shelf, job, |one| has_dump(one, name));
                 // Replacing what is there might destroy what was just restored.
                 let is_taken =
@@ -182,20 +201,36 @@ pub fn next(
         }
         count => format!("run the same command again: it restores the {count} files that {target} lacks"),
     });
-    let commands: Vec<String> = files.chain(servers).chain(databases).collect();
+    advise(files.chain(servers).chain(databases), drill, shelf, &reading, context);
+    Ok(())
+}
+
+/// Prints the commands for what is `missing` or in the way, with the options that opened the repository.
+fn advise(
+    missing: impl Iterator<Item = String>,
+    drill: &Drill,
+    shelf: &Shelf,
+    reading: &Reading<'_>,
+    context: &Context,
+) {
+    let options = opening_options(None, &context.global);
+    let complete =
+        |line: String| if line.trim_start().starts_with("lifeboat ") { line + &options } else { line };
+    let commands: Vec<String> = missing.map(complete).collect();
     if !commands.is_empty() {
         context.output.note(&format!("for what is missing:\n  {}", commands.join("\n  ")));
     }
-    let commands: String = drill.rehearsals.iter().flat_map(|job| replacing(job, shelf, &reading)).collect();
+    let commands: String =
+        drill.rehearsals.iter().flat_map(|job| replacing(job, shelf, reading)).map(complete).collect();
     if !commands.is_empty() {
         context
             .output
             .note(&format!("to replace a database by its backup, and LOSE what it has now:{commands}"));
     }
-    if drill.rehearsals.iter().any(|job| job.target == "/") {
+    let has_restored = |job: &Rehearsal| job.compared.files + job.compared.databases > 0;
+    if drill.rehearsals.iter().any(|job| job.target == "/" && has_restored(job)) {
         context.output.note("restart this machine, so that all services run with what was restored");
     }
-    Ok(())
 }
 
 /// Commands that replace the databases that were in the way of `job`, each on a new line.
