@@ -21,6 +21,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
 use crate::sys::process;
 use crate::system::action::CommandLine;
+use crate::text::escape;
 
 /// Older snapshots that are searched for a path that the chosen one does not have.
 const SEARCHED_MAX: usize = 50;
@@ -111,7 +112,15 @@ pub fn choose_dump(
             choose(&Filter { dump: Some(dump.to_owned()), ..any.clone() }).or_else(|_: Failure| choose(&any))
         }
     };
-    Ok(tell(context, chosen?))
+    // A replacement machine may have another name than the one that made the backup.
+    let elsewhere = |failure: Failure| {
+        let name = SnapshotName { host: None, ..name.clone() };
+        let filter = Filter { dump: Some(dump.to_owned()), ..any.clone() };
+        let Ok(other) = choosing::choose(reading, &name, &filter, SystemClock.now()) else { return failure };
+        let (host, id) = (escape::text(&other.snapshot.host), other.snapshot.id.short());
+        failure.also_hint(&format!("the host {host} has such a snapshot, {id}: name that host to use it"))
+    };
+    Ok(tell(context, chosen.map_err(elsewhere)?))
 }
 
 /// The host that this machine's backups are recorded for, unless a job or an option names another.

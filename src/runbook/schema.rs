@@ -108,7 +108,7 @@ const SECRET: &[Field] = &[
 const STEP_COMMON: &[Field] = &[
     required("id", ID, "Its id, unique in the runbook."),
     required("kind", Kind::Variant(KINDS), "The kind."),
-    field("title", Kind::Text, "Its title (default: the id)."),
+    field("title", Kind::Text, "Its title, which may use inputs (default: the id)."),
     field("phase", Kind::Word(Phase::WORDS), "Its phase (default: that of the step before)."),
     field("needs", STEPS, "Steps that must be done before; if one of them failed, this one is skipped."),
     field("when", EXPRESSION, "A condition; the step is skipped if it is false."),
@@ -273,6 +273,7 @@ const DATABASE: &[Field] = &[
         "The server or file, as in `lifeboat database restore` (default: the original one).",
     ),
     field("replace", Kind::Bool, "Replace an existing database."),
+    field("dry_run", Kind::Bool, "Load nothing; `output.snapshot` is the snapshot that would be used."),
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 

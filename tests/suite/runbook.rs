@@ -188,6 +188,21 @@ fn the_starters_lint_dry_run_and_run_in_a_sandbox() {
 }
 
 #[test]
+fn each_choice_has_its_command_and_lint_names_an_unknown_default_recipient() {
+    let site = Site::new();
+    site.write(
+        "pick",
+        "[inputs.to]\ndefault = 'zed'\n[[step]]\nid = 'pick'\nkind = 'choice'\nquestion = 'Which?'\n\
+         notify = '{{ inputs.to }}'\ntimeout = '1h'\n[step.options]\na = 'one'\nb = 'two'\n",
+    );
+    assert!(site.ok(&["runbook", "lint"]).stdout.contains("no contact, group or channel \"zed\""));
+    site.run(&["runbook", "run", "pick", "--no-wait", "--input", "to=oncall"]);
+    for part in ["--choose a  # one", "--choose b  # two", "Answer within 1h"] {
+        assert!(site.told().contains(part), "{part}: {}", site.told());
+    }
+}
+
+#[test]
 fn the_command_that_a_run_prints_answers_it_as_it_is() {
     let site = Site::new();
     site.write(

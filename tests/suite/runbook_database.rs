@@ -152,6 +152,40 @@ fn hook() -> (u16, Arc<Mutex<Vec<String>>>) {
 }
 
 #[test]
+fn the_approval_follows_finding_the_snapshot_and_says_if_the_damaged_state_was_not_kept() {
+    let Some(bin) = binaries() else { return };
+    let site = Site::new();
+    let postgres = Postgres::start(&site, &bin);
+    let file = site.path("etc/lifeboat.toml");
+    let job = format!(
+        "\n[job.shop]\nhost = 'old'\n[[job.shop.database]]\nname = 'main'\nengine = 'postgres'\n\
+         socket = {:?}\nuser = 'postgres'\n",
+        postgres.dir
+    );
+    fs::write(&file, fs::read_to_string(&file).unwrap() + &job).unwrap();
+    site.ok(&["backup", "shop"]);
+    drop(postgres);
+    site.ok(&["runbook", "init", "database-corruption"]);
+    let begin = |host: &str| {
+        let mut words = vec!["runbook", "run", "database-corruption", "--no-wait"];
+        let inputs = ["database=postgres", "job=shop", "snapshot=latest", host];
+        words.extend(inputs.into_iter().flat_map(|input| ["--input", input]));
+        assert_eq!(site.run(&words).status, Some(13));
+        let told = site.told();
+        let alarm = told.lines().rfind(|line| line.contains("A database is damaged")).expect(&told);
+        site.ok(&["notify", "ack", &alarm.split_once("\"id\":\"").expect(alarm).1[..12]]);
+        site.run(&["runbook", "resume", "latest", "--no-wait"])
+    };
+    let wrong = begin("host=new");
+    assert!(wrong.stderr.contains("halted at find") && wrong.stderr.contains("host old has"), "{wrong:?}");
+    site.run(&["runbook", "abort", "latest"]);
+    let asked = begin("host=old");
+    assert!(asked.status == Some(13) && asked.stderr.contains("was NOT kept"), "{asked:?}");
+    let told = site.told();
+    assert!(told.contains("Replace postgres on ") && told.contains("agree --refuse"), "{told}");
+}
+
+#[test]
 fn a_damaged_postgresql_is_restored_checked_and_put_in_place_and_people_are_told() {
     let Some(bin) = binaries() else { return };
     let site = Site::new();

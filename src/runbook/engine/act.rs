@@ -257,7 +257,7 @@ impl Engine<'_> {
         };
         let message = Message {
             id: self.message_id(path, "told"),
-            title: step.title.clone(),
+            title: step.title_with(values),
             text,
             to,
             severity: notify.severity,

@@ -95,7 +95,7 @@ fn database_words(database: &Database, is_drill: bool, text: Fill<'_>) -> Result
         words.extend(Some(text(to)?).filter(|to| !to.is_empty()).map(|to| format!("--to={to}")));
     }
     words.extend(database.replace.then(|| "--replace".to_owned()));
-    words.extend(is_drill.then(|| "--dry-run".to_owned()));
+    words.extend((is_drill || database.dry_run).then(|| "--dry-run".to_owned()));
     Ok(words)
 }
 
@@ -109,7 +109,7 @@ pub fn describe(step: &Step, values: &Value) -> Vec<String> {
     let mut lines = Vec::new();
     match &step.action {
         Action::Notify(notify) => {
-            let title = &step.title;
+            let title = step.title_with(values);
             lines.push(format!("tell {} ({}): {title}", list(&notify.to, values), notify.severity.as_str()));
             lines.extend(text(&notify.message).lines().map(|line| format!("  {line}")));
         }
@@ -317,7 +317,7 @@ impl Planner<'_> {
         planned.push(PlannedStep {
             step: scope.path(step),
             kind: step.action.kind(),
-            title: step.title.clone(),
+            title: step.title_with(&values),
             phase: step.phase.as_str(),
             needs: step.needs.iter().map(|need| need.name.clone()).collect(),
             when: step.when.as_ref().map(|when| when.text.clone()),

@@ -58,7 +58,8 @@ impl Engine<'_> {
                 }
             }
             if !self.context.is_patient && !self.has_mail() {
-                return Ok(Done::Not(Flow::People));
+                // An answer may have left the inbox since the look above.
+                return Ok(self.asked(path).as_ref().and_then(answered).unwrap_or(Done::Not(Flow::People)));
             }
             self.log.wait(INBOX_EVERY);
         }
@@ -136,7 +137,7 @@ impl Engine<'_> {
                 // A question that is asked again gets a new id, so that its message is sent too.
                 id: self.message_id(path, &format!("asked-{}.{}", asked.first.seconds, asked.first.nanos)),
                 to,
-                title: step.title.clone(),
+                title: step.title_with(values),
                 text: asked.ask.question.clone(),
                 severity: Severity::Warning,
                 is_drill: false,

@@ -157,7 +157,7 @@ impl Engine<'_> {
         Record::Intent {
             step: path.to_owned(),
             kind: step.action.kind().to_owned(),
-            title: step.title.clone(),
+            title: step.title_with(&values),
             phase: step.phase.as_str().to_owned(),
             attempt,
             what: if is_composite(&step.action) { Vec::new() } else { describe(step, &values) },

@@ -32,6 +32,7 @@ pub fn lint(name: &str, source: &str, context: &Context) -> (Runbook, Vec<Mistak
     findings.extend(secrets::check(&runbook, source));
     for step in &steps {
         findings.extend(sense(step, context));
+        findings.extend(strangers(&runbook, step, context));
     }
     findings.extend(nested(&runbook, context));
     let mut findings = in_order(source, findings);
@@ -158,20 +159,27 @@ fn sense(step: &Step, context: &Context) -> Vec<Mistake> {
             say(Mistake::warning(here(), format!("step {} may wait forever", step.id))
                 .expected("a `timeout`"));
         }
-        Action::Notify(notify) => {
-            for to in notify.to.iter().filter(|to| to.is_plain()) {
-                if let Some(known) = context.recipients.as_ref().filter(|known| !known.contains(&to.text)) {
-                    let text =
-                        format!("there is no contact, group or channel \"{}\" in the configuration", to.text);
-                    let finding = Mistake::warning(to.span.clone(), text);
-                    say(finding.suggest(&to.text, known.iter().cloned()));
-                }
-            }
-        }
         _ => {}
     }
     for program in names::programs(step) {
         findings.extend(pasting(step, &program.what));
+    }
+    findings
+}
+
+/// Recipients of `step` whom the configuration does not have, if inputs have their defaults.
+fn strangers(runbook: &Runbook, step: &Step, context: &Context) -> Vec<Mistake> {
+    let Some(known) = &context.recipients else { return Vec::new() };
+    let defaults =
+        runbook.inputs.iter().filter_map(|one| Some((one.name.clone(), one.value.default.clone()?)));
+    let values = serde_json::json!({ "inputs": defaults.collect::<serde_json::Map<_, _>>() });
+    let told = if let Action::Notify(notify) = &step.action { notify.to.as_slice() } else { &[] };
+    let mut findings = Vec::new();
+    for to in told.iter().chain(step.action.asks().into_iter().flat_map(|asking| &asking.notify)) {
+        let Some(name) = to.render(&values).ok().filter(|name| !known.contains(name)) else { continue };
+        let origin = if to.is_plain() { "" } else { " (the default of this input)" };
+        let text = format!("there is no contact, group or channel \"{name}\"{origin} in the configuration");
+        findings.push(Mistake::warning(to.span.clone(), text).suggest(&name, known.iter().cloned()));
     }
     findings
 }

@@ -293,6 +293,8 @@ pub struct Database {
     /// The destination server or file; the original one if none.
     pub to: Option<Template>,
     pub replace: bool,
+    /// Only find the snapshot and its dump.
+    pub dry_run: bool,
     /// The repository, if it is not the run's.
     pub repository: Option<Template>,
 }

@@ -183,6 +183,11 @@ pub enum Drill {
 }
 
 impl Step {
+    /// Its title, with those of `values` filled in that are known.
+    pub fn title_with(&self, values: &serde_json::Value) -> String {
+        Template::of(self.title.as_str()).preview(values)
+    }
+
     /// Whether it may be repeated if a crash leaves unknown whether it was done.
     pub fn may_repeat(&self) -> bool {
         self.idempotent.unwrap_or_else(|| self.action.is_idempotent())

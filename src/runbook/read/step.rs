@@ -109,6 +109,7 @@ fn action(
             only: table.templates("only"),
             to: table.template("to"),
             replace: table.bool("replace").unwrap_or(false),
+            dry_run: table.bool("dry_run").unwrap_or(false),
             repository: table.template("repository"),
         }),
         "plan" => Action::Plan(Plan {

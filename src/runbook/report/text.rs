@@ -57,7 +57,8 @@ pub fn line(entry: &Entry) -> String {
         Record::Ended { step, end, error, by, .. } => {
             let by = by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
             match end {
-                StepEnd::Done => format!("{step}: done{by}{}", because(error)),
+                StepEnd::Done if error.is_some() => format!("{step}: NOT all done{}", because(error)),
+                StepEnd::Done => format!("{step}: done{by}"),
                 StepEnd::Failed => format!("{step}: failed{}", because(error)),
                 StepEnd::Skipped => format!("{step}: skipped{}", because(error)),
             }

@@ -89,9 +89,14 @@ pub fn reached(
         }
         Reached::Halt => {
             let (step, why) = state.halted.clone().unwrap_or_default();
-            let found = format!(
-                "It has halted at {step}: {why}\n\nOnce that is mended, type: lifeboat runbook resume {run}"
-            );
+            let is_approval = state.steps.get(&step).is_some_and(|known| known.kind == "approval");
+            let then = if is_approval {
+                format!("It was not approved. To end the run: lifeboat runbook abort {run}\nTo ask again")
+            } else {
+                "Once that is mended".to_owned()
+            };
+            let found =
+                format!("It has halted at {step}: {why}\n\n{then}, type: lifeboat runbook resume {run}");
             let says = Some(format!("has halted at {step}: {}", why.lines().next().unwrap_or_default()));
             let activity = Activity { says, found, ..activity.clone() };
             notifying::ended(context, &activity, result);

@@ -7,6 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::base::duration::spell;
 use crate::base::error_kind::chain;
 use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
@@ -40,11 +41,11 @@ const LINK_SECONDS: i64 = 7 * 86_400;
 /// Longest question in a message with links, each of which takes about 350 characters.
 const QUESTION_MAX_CHARS: usize = 700;
 
-/// Names of everybody who can receive messages, if the configuration has any.
+/// Names of everybody who can receive messages, if there is a configuration.
 pub fn recipients(context: &Context) -> Option<BTreeSet<String>> {
     let notifications = Notifications::open(context).ok()?;
     let names: BTreeSet<String> = notifications.directory.names().into_iter().map(str::to_owned).collect();
-    (!names.is_empty()).then_some(names)
+    (!names.is_empty() || !context.settings().ok()?.repository.is_empty()).then_some(names)
 }
 
 /// Everybody whom a runbook can name, with their other contact data; groups come first.
@@ -70,6 +71,19 @@ struct Awaited {
     who: String,
 }
 
+impl Awaited {
+    /// Passes the acknowledgement of `entry` to the run. False if there is none yet.
+    fn pass_on(&self, entry: &Entry, inbox: &std::path::Path) -> bool {
+        let Some(told) = entry.acknowledged.first() else { return false };
+        let by = if told.by.is_empty() { self.who.clone() } else { told.by.clone() };
+        let mut answer = Answer::new(&self.step, Deed::Ack, &by, &told.via, told.time);
+        // The same id for the same acknowledgement, so that it counts only once.
+        answer.id = format!("n{}", self.event);
+        answer.note = told.note.clone();
+        leave(inbox, &answer).is_ok()
+    }
+}
+
 pub struct CliServices {
     notifications: Option<Notifications>,
     secrets: CliSecrets,
@@ -77,6 +91,7 @@ pub struct CliServices {
     global: Vec<OsString>,
     links: Option<(Links, String)>,
     host: String,
+    runs: Runs,
     awaited: Mutex<Vec<Awaited>>,
 }
 
@@ -103,6 +118,7 @@ impl CliServices {
             global: global_words(context),
             links,
             host: host(context),
+            runs: runs.clone(),
             awaited: Mutex::default(),
         })
     }
@@ -164,7 +180,7 @@ impl CliServices {
             event.text.push_str(&format!("\n{lines}"));
             // Whatever can be acknowledged says so by itself.
             if asks.kind != AskKind::Acknowledgement {
-                event.text.push_str(&format!("\n\nType: lifeboat runbook {}", command_for(asks)));
+                event.text.push_str(&how_to_answer(asks));
             }
             event.details.insert("step".into(), asks.step.clone());
         }
@@ -176,7 +192,12 @@ impl CliServices {
             let mut awaited = self.awaited.lock().unwrap_or_else(PoisonError::into_inner);
             if !awaited.iter().any(|one| one.event == event_id) {
                 let (event, step) = (event_id.clone(), asks.step.clone());
-                awaited.push(Awaited { event, step, who: who.to_owned() });
+                let one = Awaited { event, step, who: who.to_owned() };
+                // A resumed run that does not wait must see an earlier acknowledgement at once.
+                let entry = notifier.status(event_id.as_str());
+                if !entry.is_ok_and(|entry| one.pass_on(&entry, &self.runs.inbox(&asks.run))) {
+                    awaited.push(one);
+                }
             }
         }
         Ok(event_id)
@@ -217,13 +238,7 @@ impl CliServices {
                 let ack = Acknowledgement { by, time, via, note: None };
                 return notifier.acknowledge(&one.event, ack).is_err();
             }
-            let Some(told) = entry.acknowledged.first() else { return true };
-            let by = if told.by.is_empty() { one.who.clone() } else { told.by.clone() };
-            let mut answer = Answer::new(&one.step, Deed::Ack, &by, &told.via, told.time);
-            // The same id for the same acknowledgement, so that it counts only once.
-            answer.id = format!("n{}", one.event);
-            answer.note = told.note.clone();
-            leave(inbox, &answer).is_err()
+            !one.pass_on(&entry, inbox)
         });
         troubles
     }
@@ -296,21 +311,31 @@ pub fn grants(
     }
 }
 
-/// The command that answers a question, without the program's name.
-pub fn command_for(asks: &Asks) -> String {
+/// The end of a message that asks a question.
+fn how_to_answer(asks: &Asks) -> String {
+    let mut text =
+        format!("\n\nType: lifeboat runbook {}", commands_for(asks).join("\nor: lifeboat runbook "));
+    if asks.kind == AskKind::Approval {
+        text += &format!("\nTo refuse: lifeboat runbook approve {} {} --refuse", asks.run, asks.step);
+    }
+    if let Some(seconds) = asks.within_seconds {
+        text += &format!("\nAnswer within {}.", spell(Duration::from_secs(seconds)));
+    }
+    text
+}
+
+/// The commands that answer a question, without the program's name: one for each option of a choice.
+pub fn commands_for(asks: &Asks) -> Vec<String> {
     let (run, step) = (&asks.run, &asks.step);
-    match asks.kind {
-        AskKind::Approval => format!("approve {run} {step}"),
-        AskKind::Choice => {
-            let values: Vec<&str> = asks.options.iter().map(|(value, _)| value.as_str()).collect();
-            // In quotes, so that a shell that it is pasted into chooses nothing by itself.
-            format!("ack {run} {step} --choose {}", shell(&values.join("|")))
-        }
-        AskKind::Manual | AskKind::Acknowledgement => match asks.evidence {
-            EvidenceForm::None => format!("ack {run} {step}"),
-            EvidenceForm::Text => format!("ack {run} {step} --note 'done, and looked at'"),
-            EvidenceForm::File => format!("ack {run} {step} --file 'the evidence'"),
-        },
+    let choose = |(value, meaning): &(String, String)| {
+        format!("ack {run} {step} --choose {}  # {}", shell(value), meaning.replace('\n', " "))
+    };
+    match (asks.kind, asks.evidence) {
+        (AskKind::Approval, _) => vec![format!("approve {run} {step}")],
+        (AskKind::Choice, _) => asks.options.iter().map(choose).collect(),
+        (_, EvidenceForm::None) => vec![format!("ack {run} {step}")],
+        (_, EvidenceForm::Text) => vec![format!("ack {run} {step} --note 'done, and looked at'")],
+        (_, EvidenceForm::File) => vec![format!("ack {run} {step} --file 'the evidence'")],
     }
 }
 

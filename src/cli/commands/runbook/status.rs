@@ -89,16 +89,18 @@ fn shown<'a>(run: &'a str, state: &'a RunState, runs: &Runs) -> impl Serialize {
 fn text_of(run: &str, state: &RunState, is_active: bool) -> String {
     let now = SystemClock.now();
     let end = state.end.as_ref().map_or(now, |(_, time, _)| *time);
+    // A run that another machine executes holds no lock here.
+    let is_cut_off = state.word() == "running" && !is_active;
     let mut text = format!(
         "{run}  {}{}, {} after it began\n  {} by {} on {}{}\n",
-        state.word(),
+        if is_cut_off { "unfinished" } else { state.word() },
         if state.header.mode == crate::runbook::record::Mode::Drill { " (drill)" } else { "" },
         format::duration(between(state.began, end)),
         state.header.runbook,
         escape::text(&state.operator),
         escape::text(&state.host),
         match (&state.end, is_active) {
-            (None, false) => "; not running at the moment",
+            (None, false) => "; not running on this machine",
             _ => "",
         },
     );
@@ -113,6 +115,9 @@ fn text_of(run: &str, state: &RunState, is_active: bool) -> String {
     if let Some((step, why)) = &state.halted {
         text.push_str(&format!("  halted at {}: {}\n", escape::text(step), escape::text(why)));
         text.push_str(&format!("  lifeboat runbook resume {run}\n"));
+    }
+    if is_cut_off {
+        text.push_str(&format!("  unless another machine runs it: lifeboat runbook resume {run}\n"));
     }
     for line in waiting_lines(state) {
         text.push_str(&format!("  {}\n", escape::text(&line)));

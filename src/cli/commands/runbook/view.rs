@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 
 use crate::base::time::{Clock as _, Timestamp};
-use crate::cli::commands::runbook::services::command_for;
+use crate::cli::commands::runbook::services::commands_for;
 use crate::cli::output::Output;
 use crate::runbook::answer::{find_step, judge, leave};
 use crate::runbook::record::{Answer, Ask, Deed, Entry, Record};
@@ -172,7 +172,8 @@ pub fn waiting_lines(state: &RunState) -> Vec<String> {
         if !given.is_empty() {
             lines.push(format!("  {} of {} so far: {}", given.len(), asked.ask.quorum, given.join(", ")));
         }
-        lines.push(format!("  lifeboat runbook {}", command_for(&asks(run, path, &asked.ask))));
+        let commands = commands_for(&asks(run, path, &asked.ask));
+        lines.extend(commands.iter().map(|command| format!("  lifeboat runbook {command}")));
     }
     lines
 }
@@ -220,8 +221,9 @@ impl Watcher for View {
         if let Record::Asked { step, ask } = &entry.record
             && self.bar.is_none()
         {
-            let command = command_for(&asks(&state.header.run, step, ask));
-            self.say(&format!("  answer from any terminal: lifeboat runbook {command}"));
+            for command in commands_for(&asks(&state.header.run, step, ask)) {
+                self.say(&format!("  answer from any terminal: lifeboat runbook {command}"));
+            }
         }
         self.draw();
     }
