@@ -100,9 +100,12 @@ pub fn choose_dump(
     filter: &FilterArgs,
     (dump, is_own): (&str, bool),
 ) -> Result<Snapshot, Failure> {
-    let choose = |filter: &Filter| match is_own {
-        true => Ok(choosing::choose_own(reading, name, filter, &own_hosts(context)?, SystemClock.now())?),
-        false => Ok(choosing::choose(reading, name, filter, SystemClock.now())?),
+    let choose = |filter: &Filter| {
+        if is_own {
+            Ok(choosing::choose_own(reading, name, filter, &own_hosts(context)?, SystemClock.now())?)
+        } else {
+            Ok(choosing::choose(reading, name, filter, SystemClock.now())?)
+        }
     };
     let any = filter.preferring_own(reading.repository.repository());
     // If there is no such snapshot, or the name is an id, the error is about the selected snapshot.

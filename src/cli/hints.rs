@@ -236,9 +236,6 @@ impl From<&SettingsError> for Failure {
         let shown: Vec<String> =
             mistakes.iter().take(SHOWN).map(|mistake| mistake.for_people(path, Style::default())).collect();
         let failure = Failure::new(error.kind(), format!("{error}\n{}", shown.concat().trim_end()));
-        match mistakes.len() > SHOWN {
-            true => failure.hint("lifeboat config check lists them all"),
-            false => failure,
-        }
+        if mistakes.len() > SHOWN { failure.hint("lifeboat config check lists them all") } else { failure }
     }
 }

@@ -143,9 +143,10 @@ fn read_command(command: &str, kind: &str) -> Result<SecretText, Failure> {
         let _ = child.kill();
     }
     let status = child.wait().map_err(|error| fail(format!("cannot be waited for: {error}")))?;
-    match status.success() || line.as_ref().is_err_and(|failure| failure.kind() == ErrorKind::Interrupted) {
-        true => line,
-        false => Err(fail(format!("failed ({status})"))),
+    if status.success() || line.as_ref().is_err_and(|failure| failure.kind() == ErrorKind::Interrupted) {
+        line
+    } else {
+        Err(fail(format!("failed ({status})")))
     }
 }
 
@@ -202,9 +203,10 @@ fn ask(prompt: &str) -> Result<SecretText, Failure> {
             "give it with --passphrase-file, --passphrase-command, --passphrase-fd or LIFEBOAT_PASSPHRASE",
         ),
     })?;
-    match passphrase.expose().is_empty() {
-        true => Err(Failure::new(ErrorKind::Key, "the passphrase is empty")),
-        false => Ok(passphrase),
+    if passphrase.expose().is_empty() {
+        Err(Failure::new(ErrorKind::Key, "the passphrase is empty"))
+    } else {
+        Ok(passphrase)
     }
 }
 

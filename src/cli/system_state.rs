@@ -89,9 +89,10 @@ pub fn live(
     let progress = context.output.progress();
     let captured = capture(&options, context.interrupt()?, &progress)?;
     progress.finish();
-    match context.interrupt()?.is_set() {
-        true => Err(Failure::new(ErrorKind::Interrupted, "interrupted while looking at the system")),
-        false => Ok(captured),
+    if context.interrupt()?.is_set() {
+        Err(Failure::new(ErrorKind::Interrupted, "interrupted while looking at the system"))
+    } else {
+        Ok(captured)
     }
 }
 

@@ -106,9 +106,10 @@ pub fn parse_subset(text: &str) -> Result<Subset, String> {
     let (part, parts) = text.split_once('/').ok_or(EXPECTED)?;
     let part: u32 = part.parse().map_err(|_| EXPECTED.to_owned())?;
     let parts: u32 = parts.parse().map_err(|_| EXPECTED.to_owned())?;
-    match (1..=parts).contains(&part) {
-        true => Ok(Subset::Part { part, parts }),
-        false => Err("of n/m, n is between 1 and m".into()),
+    if (1..=parts).contains(&part) {
+        Ok(Subset::Part { part, parts })
+    } else {
+        Err("of n/m, n is between 1 and m".into())
     }
 }
 
@@ -134,9 +135,10 @@ pub fn parse_snapshot_path(text: OsString) -> Result<SnapshotPath, String> {
     let Some((end, snapshot)) = ends.iter().rev().find_map(|end| Some((*end, name(*end)?))) else {
         let first = String::from_utf8_lossy(&bytes[..ends[0]]);
         let why = first.parse::<SnapshotName>().err().unwrap_or_default();
-        return Err(match first.starts_with('/') {
-            true => format!("{why}; a path follows it, such as latest:{first}"),
-            false => why,
+        return Err(if first.starts_with('/') {
+            format!("{why}; a path follows it, such as latest:{first}")
+        } else {
+            why
         });
     };
     let path = bytes.get(end + 1..).filter(|path| !path.is_empty());

@@ -204,9 +204,10 @@ impl Rehearsal {
         let Counts { files, databases, .. } = self.compared;
         let is_idle = files == 0 && databases == 0 && self.in_use.is_empty();
         if is_idle && self.verdict() < Verdict::Partial {
-            let why = match self.is_sample {
-                true => "nothing was compared: the sample has no files; use a larger one",
-                false => "nothing was compared: the snapshot has no files",
+            let why = if self.is_sample {
+                "nothing was compared: the sample has no files; use a larger one"
+            } else {
+                "nothing was compared: the snapshot has no files"
             };
             self.find(Verdict::Partial, "files", self.name.clone(), why);
         }

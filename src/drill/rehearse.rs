@@ -264,9 +264,10 @@ fn rows(step: &Step) -> Option<u64> {
 
 /// The parts of a database that were not compared, after the name of its check.
 pub fn left_out(check: &str, has_rows: bool) -> String {
-    match has_rows {
-        true => format!("{check}: {NOT_COMPARED}"),
-        false => format!("{check}: values in its rows, {NOT_COMPARED} {ONLY_COUNTED}"),
+    if has_rows {
+        format!("{check}: {NOT_COMPARED}")
+    } else {
+        format!("{check}: values in its rows, {NOT_COMPARED} {ONLY_COUNTED}")
     }
 }
 

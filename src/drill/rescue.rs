@@ -282,9 +282,10 @@ pub fn carry_out(
     if steps.iter().any(is_load) {
         let looks = steps.iter().filter(|step| is_load(step) && step.id.ends_with(":begin"));
         options.only.extend(looks.map(|step| step.id.clone()));
-        let looked = match options.only.is_empty() {
-            true => None,
-            false => Some(persevere(context, plan, &mut options, &mut host.jobs)?),
+        let looked = if options.only.is_empty() {
+            None
+        } else {
+            Some(persevere(context, plan, &mut options, &mut host.jobs)?)
         };
         begins(free(plan, looked.as_ref()))?;
     }

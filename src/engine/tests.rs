@@ -95,10 +95,8 @@ fn faults(seed: u64, rate: f64, damage: Damage) -> FaultPlan {
             Action::Create | Action::Put => damage == Damage::InTheStore,
             _ => false,
         };
-        let kinds: Vec<Fault> = match has_body {
-            true => ANY.into_iter().chain(OF_BODIES).collect(),
-            false => ANY.to_vec(),
-        };
+        let kinds: Vec<Fault> =
+            if has_body { ANY.into_iter().chain(OF_BODIES).collect() } else { ANY.to_vec() };
         // The first rule that applies acts, each with the same chance of its own.
         let chance = 1.0 - (1.0 - rate).powf(1.0 / kinds.len() as f64);
         for fault in kinds {

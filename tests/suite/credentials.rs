@@ -127,9 +127,10 @@ fn seen(environment: &[(&str, String)], files: &[(&str, &str)], more: &str) -> (
     let mut command = sandbox.command(&["snapshots", "--repo", &url]);
     command.env("AWS_EC2_METADATA_DISABLED", "true");
     for (name, value) in environment {
-        match value.is_empty() {
-            true => command.env_remove(name),
-            false => command.env(name, value.replace("HOME", sandbox.home.path().to_str().unwrap())),
+        if value.is_empty() {
+            command.env_remove(name)
+        } else {
+            command.env(name, value.replace("HOME", sandbox.home.path().to_str().unwrap()))
         };
     }
     let run = finish(command);

@@ -172,9 +172,10 @@ fn a_disk_that_is_not_meant_in_use_protected_or_unconfirmed_is_not_touched() {
     sh(&format!("swapoff {to}"));
     refused(&run, 1, "swap on", &disk, &swap);
 
-    let run = match has_script() {
-        true => on_a_terminal(&world.command(&["plan", "apply", &id]), "Type its name", &["no", &to]),
-        false => apply(&id, &to),
+    let run = if has_script() {
+        on_a_terminal(&world.command(&["plan", "apply", &id]), "Type its name", &["no", &to])
+    } else {
+        apply(&id, &to)
     };
     assert_eq!(run.status, Some(0), "at last it may: {run:?}");
     assert!(disk.mark() != swap);

@@ -85,9 +85,10 @@ impl Postgres {
         let mut command = Command::new("psql");
         command.args(["-X", "-tA", "-v", "ON_ERROR_STOP=1", "-U", "postgres", "-d", database, "-c", query]);
         let output = command.arg("-h").arg(&self.dir).output().unwrap();
-        match output.status.success() {
-            true => Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned()),
-            false => Err(String::from_utf8_lossy(&output.stderr).into_owned()),
+        if output.status.success() {
+            Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
+        } else {
+            Err(String::from_utf8_lossy(&output.stderr).into_owned())
         }
     }
 }

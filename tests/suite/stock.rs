@@ -91,7 +91,7 @@ fn a_lost_site_comes_back_into_the_stock_servers_of_an_empty_machine() {
     new.succeed("cd; lifeboat bootstrap /shared/repo --identity /shared/identity");
     let told = new.succeed(&format!("cd; {LIFEBOAT} rescue --target /new --confirm $(hostname)"));
     println!("two commands, {:.1} s", begun.elapsed().as_secs_f64());
-    assert!(told.contains("4 jobs restored, and everything") && told.contains("3 databases"), "{told}");
+    assert!(told.contains("4 jobs restored, and everything") && told.contains("3 database dumps"), "{told}");
     new.succeed("diff -r -x app /shared/srv /new/web1/srv");
     assert_eq!(new.succeed("sqlite3 /new/db1/srv/app/app.db 'SELECT sum(a) FROM t'"), "42\n");
     assert_eq!(new.succeed(ASK), ANSWER);

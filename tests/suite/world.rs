@@ -88,10 +88,7 @@ pub fn files_below(dir: &Path) -> Vec<PathBuf> {
     while let Some(dir) = open.pop() {
         for entry in fs::read_dir(&dir).into_iter().flatten() {
             let path = entry.unwrap().path();
-            match fs::symlink_metadata(&path).unwrap().is_dir() {
-                true => open.push(path),
-                false => found.push(path),
-            }
+            if fs::symlink_metadata(&path).unwrap().is_dir() { open.push(path) } else { found.push(path) }
         }
     }
     found.sort();

@@ -191,10 +191,8 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     activity.figures = measured(&report, options.read_data);
     activity.found = show::alarm(&report, &activity.name);
     let client = indexed.repository().client();
-    let comparison = match args.replicas {
-        true => Some(status::compare(context, client, args.read_data)?),
-        false => None,
-    };
+    let comparison =
+        if args.replicas { Some(status::compare(context, client, args.read_data)?) } else { None };
     let notes = replicas::warn(context, client, None);
     // Repairs made during the check are no longer damage, but still worth reporting.
     report.remarks.extend(notes.into_iter().filter(|_| context.output.json));

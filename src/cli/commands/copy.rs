@@ -165,9 +165,10 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         Fate::Copied { lost, .. } | Fate::Incomplete { lost, .. } => lost.count > 0,
         fate => matches!(fate, Fate::Unreadable { .. }),
     };
-    Ok(match rows.iter().any(is_damaged) {
-        true => Outcome::Told(ErrorKind::Damage),
-        false => replicas::outcome(state.as_ref()),
+    Ok(if rows.iter().any(is_damaged) {
+        Outcome::Told(ErrorKind::Damage)
+    } else {
+        replicas::outcome(state.as_ref())
     })
 }
 

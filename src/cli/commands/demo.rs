@@ -132,12 +132,13 @@ fn conclude(output: &Output, place: &Scratch, verified: bool) -> CommandResult {
         return Ok(Outcome::Done);
     }
     let verdict = if verified { "Everything was restored as it was." } else { "The demo FAILED." };
-    let rest = match place.keep {
-        true => format!(
+    let rest = if place.keep {
+        format!(
             "All of it is still there: cd {0}; export LIFEBOAT_CONFIG={0}/lifeboat.toml",
             escape::path(&place.path)
-        ),
-        false => "The directory is removed now; --keep would leave it.".into(),
+        )
+    } else {
+        "The directory is removed now; --keep would leave it.".into()
     };
     output.text(&format!("\n{} {rest}\n", output.style.bold(verdict)))
 }
@@ -212,9 +213,10 @@ impl Demo<'_> {
     }
 
     fn say(&self, text: &str) -> CommandResult {
-        match self.output.json || self.output.quiet {
-            true => Ok(Outcome::Done),
-            false => self.output.text(&format!("{text}\n")),
+        if self.output.json || self.output.quiet {
+            Ok(Outcome::Done)
+        } else {
+            self.output.text(&format!("{text}\n"))
         }
     }
 
@@ -270,15 +272,14 @@ impl Demo<'_> {
             std::iter::once("lifeboat".into()).chain(arguments.iter().map(escape::path)).collect();
         self.say(&format!("$ {}", words.join(" ")))?;
         let begun = Instant::now();
-        let result = match self.output.json {
-            true => self.captured(&arguments)?,
-            false => {
-                let mut invocation = self.invocation(&arguments);
-                invocation.is_in_sight = true;
-                let finished = invocation.run(Input::Nothing, Some(self.interrupt))?;
-                self.expect_success(&arguments, finished.ending)?;
-                Value::Null
-            }
+        let result = if self.output.json {
+            self.captured(&arguments)?
+        } else {
+            let mut invocation = self.invocation(&arguments);
+            invocation.is_in_sight = true;
+            let finished = invocation.run(Input::Nothing, Some(self.interrupt))?;
+            self.expect_success(&arguments, finished.ending)?;
+            Value::Null
         };
         self.steps.push(Step { command: words, seconds: begun.elapsed().as_secs_f64(), result });
         Ok(())
@@ -306,9 +307,10 @@ impl Demo<'_> {
         if ending.is_success() {
             return Ok(());
         }
-        let kind = match self.interrupt.is_set() || ending == Ending::Exited(130) {
-            true => ErrorKind::Interrupted,
-            false => ErrorKind::Failed,
+        let kind = if self.interrupt.is_set() || ending == Ending::Exited(130) {
+            ErrorKind::Interrupted
+        } else {
+            ErrorKind::Failed
         };
         let name = arguments.first().map(escape::path).unwrap_or_default();
         Err(Failure::new(kind, format!("lifeboat {name} {ending}")))

@@ -159,10 +159,7 @@ fn write_change(out: &mut dyn Write, change: &Change, json: bool) -> io::Result<
     };
     let mut details: Vec<String> = contents(change).into_iter().collect();
     details.extend(change.fields.iter().map(|&field| field.to_owned()));
-    let details = match details.is_empty() {
-        true => String::new(),
-        false => format!("  ({})", details.join(", ")),
-    };
+    let details = if details.is_empty() { String::new() } else { format!("  ({})", details.join(", ")) };
     writeln!(out, "{sign}  {}{details}", escape::text(&change.path))
 }
 

@@ -119,9 +119,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     out.flush().map_err(|error| Failure::output(&error))?;
     opened.finish_past(&unreadable);
     if found == 0 {
-        let near = match near.is_empty() {
-            true => String::new(),
-            false => format!("; there is {}", escape::text(&near.join(", "))),
+        let near = if near.is_empty() {
+            String::new()
+        } else {
+            format!("; there is {}", escape::text(&near.join(", ")))
         };
         let searched = format::counted(chosen.len() as u64, "snapshot", "snapshots");
         context.output.note(&format!("nothing found in {searched}{near}"));

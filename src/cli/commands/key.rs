@@ -223,16 +223,15 @@ pub fn read_recipients(texts: &[String]) -> Result<Vec<SlotRecipient>, Failure> 
     let mut recipients = Vec::new();
     for text in texts {
         let is_key = ["age1", "ssh-", "AGE-", "ecdsa-", "sk-"].iter().any(|start| text.starts_with(start));
-        let lines = match is_key {
-            true => text.clone(),
-            false => {
-                let path = Path::new(text);
-                let bytes = read_bounded(path, RECIPIENTS_MAX_BYTES).map_err(|error| {
-                    Failure::of(ErrorKind::Usage, &error)
-                        .hint("--recipient takes age1…, ssh-ed25519 …, ssh-rsa …, or a file with such lines")
-                })?;
-                String::from_utf8_lossy(&bytes).into_owned()
-            }
+        let lines = if is_key {
+            text.clone()
+        } else {
+            let path = Path::new(text);
+            let bytes = read_bounded(path, RECIPIENTS_MAX_BYTES).map_err(|error| {
+                Failure::of(ErrorKind::Usage, &error)
+                    .hint("--recipient takes age1…, ssh-ed25519 …, ssh-rsa …, or a file with such lines")
+            })?;
+            String::from_utf8_lossy(&bytes).into_owned()
         };
         let keys = lines.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
         let before = recipients.len();

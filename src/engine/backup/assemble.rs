@@ -210,9 +210,10 @@ impl<'c> Assembler<'_, '_, 'c> {
         notes.dir();
         let mut entry =
             self.maker.dir(&scanned, path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
-        entry.fault = match scanned.faults.is_empty() {
-            true => scanned.doubt.clone(),
-            false => Some("some of its entries could not be backed up".into()),
+        entry.fault = if scanned.faults.is_empty() {
+            scanned.doubt.clone()
+        } else {
+            Some("some of its entries could not be backed up".into())
         };
         let key = StatKey::of(&scanned.stat);
         let mut left_out = scanned.left_out();

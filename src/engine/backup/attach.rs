@@ -90,9 +90,10 @@ pub fn store(
         }
         records.push(attachment);
     }
-    let entry = match records.is_empty() {
-        true => None,
-        false => Some(finish(feeder, DIRECTORY, &format!("/{DIRECTORY}"), top)?),
+    let entry = if records.is_empty() {
+        None
+    } else {
+        Some(finish(feeder, DIRECTORY, &format!("/{DIRECTORY}"), top)?)
     };
     Ok(Attached { entry, records })
 }

@@ -202,10 +202,7 @@ impl Walk<'_> {
                 continue;
             }
             let is_skipped = entered.contents.as_ref().is_some_and(|why| why.tag() != Some(&listed.name));
-            let reason = match is_skipped {
-                true => None,
-                false => inside.judge(&dir, &below, &listed),
-            };
+            let reason = if is_skipped { None } else { inside.judge(&dir, &below, &listed) };
             if is_skipped || reason.is_some() {
                 scanned.excluded.extend(reason.map(|reason| (listed.name.clone(), reason)));
                 if !named.children.is_empty() {
@@ -288,9 +285,10 @@ impl Walk<'_> {
         }
         let real = scanned.dir.path_of(&name);
         let is_mount = || Mounts::of_system().is_ok_and(|mounts| mounts.has(&real));
-        let next = match filter.stays_on_one() && is_mount() {
-            true => Next::Keep(Reason::OtherFileSystem),
-            false => Next::Closed(SysError::new("look at", &below[..], error)),
+        let next = if filter.stays_on_one() && is_mount() {
+            Next::Keep(Reason::OtherFileSystem)
+        } else {
+            Next::Closed(SysError::new("look at", &below[..], error))
         };
         // The owner is unknown, so the parent directory's metadata are used.
         let stat = Stat { ino: 0, ..scanned.stat.clone() };

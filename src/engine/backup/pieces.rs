@@ -105,9 +105,10 @@ pub fn store_piece(
             progress.total = Some(piece.number + 1);
             progress.read = Some(read);
         }
-        match progress.total == Some(progress.pieces.len()) {
-            true => Some((std::mem::take(&mut progress.pieces), progress.read.take())),
-            false => None,
+        if progress.total == Some(progress.pieces.len()) {
+            Some((std::mem::take(&mut progress.pieces), progress.read.take()))
+        } else {
+            None
         }
     };
     let Some((pieces, Some(mut read))) = complete else { return Ok(None) };

@@ -169,10 +169,7 @@ impl<'a> Storer<'a> {
             let upload = {
                 let mut uploads = self.uploads();
                 let done = uploads.front_mut().is_some_and(|upload| upload.pending.is_done());
-                match uploads.len() > left || done {
-                    true => uploads.pop_front(),
-                    false => None,
-                }
+                if uploads.len() > left || done { uploads.pop_front() } else { None }
             };
             let Some(upload) = upload else { return Ok(()) };
             let pack: PackName = upload.pack.name;

@@ -15,11 +15,12 @@ use crate::sys::dialogue::{Dialogue, PatientStdin};
 
 /// Checks that a stream can be stored under `name`.
 pub fn check_name(name: &str) -> Result<(), BackupError> {
-    match is_name(name) {
-        true => Ok(()),
-        false => Err(BackupError::Usage(format!(
+    if is_name(name) {
+        Ok(())
+    } else {
+        Err(BackupError::Usage(format!(
             "{name:?} cannot be the name of a file; give a plain name such as `database.sql`"
-        ))),
+        )))
     }
 }
 
@@ -45,9 +46,10 @@ pub fn store(
             (name, read(feeder, name, &mut output, interrupt, failed)?)
         }
     };
-    match entry.size == 0 && !options.allow_empty {
-        true => Err(BackupError::Empty { name: name.clone() }),
-        false => Ok(Some(entry)),
+    if entry.size == 0 && !options.allow_empty {
+        Err(BackupError::Empty { name: name.clone() })
+    } else {
+        Ok(Some(entry))
     }
 }
 

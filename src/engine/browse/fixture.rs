@@ -224,16 +224,15 @@ impl Fixture {
                     let mut entry = entry.clone();
                     let ids = self.chunks(ChunkKind::Data, content, data);
                     // Some lists are stored indirectly.
-                    entry.chunks = match ids.len() > 4 {
-                        false => ChunkList { ids, indirect: false },
-                        true => {
-                            let list: Vec<u8> = ids.iter().flat_map(|id| id.0).collect();
-                            // Split in the middle of an id.
-                            let (one, two) = list.split_at(list.len() / 2 + 5);
-                            let mut ids = self.chunks(ChunkKind::Meta, one, meta);
-                            ids.extend(self.chunks(ChunkKind::Meta, two, meta));
-                            ChunkList { ids, indirect: true }
-                        }
+                    entry.chunks = if ids.len() <= 4 {
+                        ChunkList { ids, indirect: false }
+                    } else {
+                        let list: Vec<u8> = ids.iter().flat_map(|id| id.0).collect();
+                        // Split in the middle of an id.
+                        let (one, two) = list.split_at(list.len() / 2 + 5);
+                        let mut ids = self.chunks(ChunkKind::Meta, one, meta);
+                        ids.extend(self.chunks(ChunkKind::Meta, two, meta));
+                        ChunkList { ids, indirect: true }
                     };
                     entry
                 }

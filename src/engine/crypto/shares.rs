@@ -69,9 +69,10 @@ pub fn combine(shares: &[TypedShare]) -> Result<SecretText, ShareError> {
     let too_few = |_| ShareError::TooFew { needed: first.needed, given: different.len() };
     let key = Sharks(first.needed).recover(different.iter().map(|share| &share.share)).map_err(too_few)?;
     let key = Zeroizing::new(key);
-    match check_of(&key) == first.check {
-        true => Ok(SecretText::new(hex::encode(&key))),
-        false => Err(ShareError::Wrong),
+    if check_of(&key) == first.check {
+        Ok(SecretText::new(hex::encode(&key)))
+    } else {
+        Err(ShareError::Wrong)
     }
 }
 

@@ -63,10 +63,7 @@ impl Class {
     }
 
     fn add(&mut self, c: char) {
-        match c.is_ascii() {
-            true => self.ascii |= 1 << (c as u32),
-            false => self.wide.push(c),
-        }
+        if c.is_ascii() { self.ascii |= 1 << (c as u32) } else { self.wide.push(c) }
     }
 
     fn add_range(&mut self, low: char, high: char) -> Result<(), String> {
@@ -115,12 +112,12 @@ impl Class {
         }
         self.ascii &= !(1 << ('/' as u32));
         let mut choices = Vec::new();
-        match self.runs().is_empty() && !self.has(']') {
+        if self.runs().is_empty() && !self.has(']') {
             // Only special characters: the first of them would negate the class.
-            true => {
-                choices.extend(['-', '!', '^'].into_iter().filter(|c| self.has(*c)).map(|c| format!("\\{c}")))
-            }
-            false => choices.push(format!("[{}]", self.spell_ascii())),
+
+            choices.extend(['-', '!', '^'].into_iter().filter(|c| self.has(*c)).map(|c| format!("\\{c}")))
+        } else {
+            choices.push(format!("[{}]", self.spell_ascii()))
         }
         for c in &self.wide {
             each_case(*c, ignore_case, |c| choices.push(c.to_string()));

@@ -129,14 +129,14 @@ impl Filter {
     /// The rules for a source with this absolute path.
     pub fn root(&self, source_path: &[u8], source_stat: &Stat) -> DirFilter {
         let below_top = source_path.strip_prefix(b"/").unwrap_or(source_path);
-        let rules = match self.rules.rules.iter().any(|rule| rule.buries(below_top)) {
+        let rules = if self.rules.rules.iter().any(|rule| rule.buries(below_top)) {
             // `/mnt/**` applies to files in /mnt, not to a source below it that the user named as well.
-            true => {
-                let others = self.rules.rules.iter().filter(|rule| !rule.buries(below_top));
-                // A subset of rules that have already been compiled together.
-                RuleSet::compile(others.cloned().collect()).map_or_else(|_| self.rules.clone(), Arc::new)
-            }
-            false => self.rules.clone(),
+
+            let others = self.rules.rules.iter().filter(|rule| !rule.buries(below_top));
+            // A subset of rules that have already been compiled together.
+            RuleSet::compile(others.cloned().collect()).map_or_else(|_| self.rules.clone(), Arc::new)
+        } else {
+            self.rules.clone()
         };
         let layers = (!rules.is_empty()).then(|| Layer::new(rules, b"/", None));
         let source = self.wanted.one_file_system.then(|| Arc::new(source_stat.clone()));

@@ -57,13 +57,14 @@ pub fn find(plan: &RestorePlan) -> Vec<InUse> {
             show_path(&log)
         );
         let file = plan.target.join(OsStr::from_bytes(main.strip_prefix(b"/").unwrap_or(&main)));
-        let next = match file.exists() {
-            true => format!(
+        let next = if file.exists() {
+            format!(
                 "open the database once with `sqlite3 {} .schema`, which takes them in, and copy it if you \
-                 need them",
+             need them",
                 shell(&file.to_string_lossy())
-            ),
-            false => "its database is gone; keep the log in another directory".into(),
+            )
+        } else {
+            "its database is gone; keep the log in another directory".into()
         };
         let [below, log] = [main, log].map(|path| String::from_utf8_lossy(&path).into_owned());
         InUse { paths: vec![below.clone(), log], below, what, next }

@@ -227,9 +227,10 @@ struct Stages {
 
 impl Restore<'_> {
     fn stages(&self, name: &str) -> Stages {
-        let short = match name.len() <= STAGED_MAX_BYTES {
-            true => name.to_owned(),
-            false => hex::encode(&blake3::hash(name.as_bytes()).as_bytes()[..16]),
+        let short = if name.len() <= STAGED_MAX_BYTES {
+            name.to_owned()
+        } else {
+            hex::encode(&blake3::hash(name.as_bytes()).as_bytes()[..16])
         };
         let prefix = format!("{short}_lifeboat_");
         let loaded = format!("{prefix}{}", self.target.snapshot);

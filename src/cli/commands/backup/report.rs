@@ -91,10 +91,7 @@ pub fn tell(
         text.push_str(&format!("replicas {} down or behind: safe, but degraded\n", format::count(down)));
     }
     // Cron mails all output, so without a terminal the summary is only for problems and on request.
-    match output.width.is_some() || output.verbose > 0 {
-        true => output.text(&text),
-        false => Ok(Outcome::Done),
-    }
+    if output.width.is_some() || output.verbose > 0 { output.text(&text) } else { Ok(Outcome::Done) }
 }
 
 /// Walks the sources and prints what would be included and left out; stores nothing.
@@ -107,17 +104,16 @@ pub fn dry_run(context: &Context, task: &Task<'_>, resolved: Resolved) -> Comman
     let mut out = std::io::BufWriter::new(std::io::stdout().lock());
     let mut broken: Option<std::io::Error> = None;
     let mut see = |entry: &DryRunEntry<'_>| {
-        let written = match json {
-            true => {
-                serde_json::to_writer(&mut out, entry).map_err(Into::into).and_then(|()| out.write_all(b"\n"))
-            }
-            false => match (&entry.reason, entry.action) {
+        let written = if json {
+            serde_json::to_writer(&mut out, entry).map_err(Into::into).and_then(|()| out.write_all(b"\n"))
+        } else {
+            match (&entry.reason, entry.action) {
                 (Some(reason), _) => writeln!(out, "excluded    {:>10}  {} ({reason})", "", entry.path),
                 (None, "unmodified") if context.output.verbose == 0 => Ok(()),
                 (None, action) => {
                     writeln!(out, "{action:<11} {:>10}  {}", format::size(entry.bytes), entry.path)
                 }
-            },
+            }
         };
         if let Err(error) = written {
             broken.get_or_insert(error);

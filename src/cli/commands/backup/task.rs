@@ -38,10 +38,11 @@ pub fn chosen<'a>(args: &Args, context: &'a Context) -> Result<Vec<Option<Job<'a
     }
     if args.all {
         let jobs = &context.settings()?.job;
-        return match jobs.is_empty() {
-            true => Err(Failure::usage("the configuration has no jobs")
-                .hint("put a [job.NAME] into lifeboat.toml; see `lifeboat man lifeboat.toml`")),
-            false => Ok(jobs.iter().map(|(name, job)| Some((name.as_str(), job))).collect()),
+        return if jobs.is_empty() {
+            Err(Failure::usage("the configuration has no jobs")
+                .hint("put a [job.NAME] into lifeboat.toml; see `lifeboat man lifeboat.toml`"))
+        } else {
+            Ok(jobs.iter().map(|(name, job)| Some((name.as_str(), job))).collect())
         };
     }
     let mut jobs = Vec::new();

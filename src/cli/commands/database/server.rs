@@ -123,9 +123,10 @@ fn postgres(root: &Path, place: Option<&str>) -> Option<String> {
     }
     let versions = names("usr/lib/postgresql");
     let Some(newest) = versions.last() else {
-        return Some(match root.join("etc/debian_version").exists() {
-            true => "apt-get install postgresql".into(),
-            false => "install PostgreSQL's server, then `systemctl start postgresql`".into(),
+        return Some(if root.join("etc/debian_version").exists() {
+            "apt-get install postgresql".into()
+        } else {
+            "install PostgreSQL's server, then `systemctl start postgresql`".into()
         });
     };
     let mut clusters = versions.iter().rev().flat_map(|version| {
@@ -163,17 +164,19 @@ fn listens(settings: &str, place: &str) -> bool {
 fn mysql(engine: &str, root: &Path) -> String {
     let is_there = |path: &str| root.join(path).exists();
     if !["usr/sbin/mariadbd", "usr/sbin/mysqld", "usr/libexec/mariadbd"].iter().any(|path| is_there(path)) {
-        return match is_there("etc/debian_version") {
-            true => format!("apt-get install {engine}-server"),
-            false => format!("install the server of {engine}, then `systemctl start {engine}`"),
+        return if is_there("etc/debian_version") {
+            format!("apt-get install {engine}-server")
+        } else {
+            format!("install the server of {engine}, then `systemctl start {engine}`")
         };
     }
     let has_script_only = !is_there("run/systemd/system") && is_there(&format!("etc/init.d/{engine}"));
     let start =
         if has_script_only { format!("service {engine} start") } else { format!("systemctl start {engine}") };
-    match is_there("var/lib/mysql/mysql") || !is_there("usr/bin/mariadb-install-db") {
-        true => start,
-        false => format!("mariadb-install-db --user=mysql && {start}"),
+    if is_there("var/lib/mysql/mysql") || !is_there("usr/bin/mariadb-install-db") {
+        start
+    } else {
+        format!("mariadb-install-db --user=mysql && {start}")
     }
 }
 

@@ -77,9 +77,10 @@ pub fn keep(
     }
     let file = escape::shell(&file.to_string_lossy());
     let report = report(drill, &format!("to check it: lifeboat drill verify {file}"));
-    match context.output.json {
-        true => context.output.document(drill)?,
-        false => context.output.text(&report.text(context.output.width, context.output.style))?,
+    if context.output.json {
+        context.output.document(drill)?
+    } else {
+        context.output.text(&report.text(context.output.width, context.output.style))?
     };
     Ok(())
 }

@@ -139,9 +139,10 @@ fn subjects(args: &RunArgs, context: &Context, repository: &Repository) -> Resul
     if args.names.is_empty() {
         subjects.extend(newest.iter().map(|snapshot| own(snapshot)));
     }
-    match subjects.is_empty() {
-        true => Err(Failure::usage("there are no snapshots yet, so there is nothing to rehearse")),
-        false => Ok(subjects),
+    if subjects.is_empty() {
+        Err(Failure::usage("there are no snapshots yet, so there is nothing to rehearse"))
+    } else {
+        Ok(subjects)
     }
 }
 
@@ -222,9 +223,10 @@ fn rehearse(
         clock: &SystemClock,
         host: &host,
     };
-    let (mut rehearsals, has_ended) = match args.tool_less {
-        true => without_tool(&rehearsing, context, choice, &subjects).map(|rehearsals| (rehearsals, true)),
-        false => with_plans(&rehearsing, context, &subjects),
+    let (mut rehearsals, has_ended) = if args.tool_less {
+        without_tool(&rehearsing, context, choice, &subjects).map(|rehearsals| (rehearsals, true))
+    } else {
+        with_plans(&rehearsing, context, &subjects)
     }?;
     progress.finish();
     // A machine without jobs of its own, such as a runner of CI, goes by what the hosts have published.

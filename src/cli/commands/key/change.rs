@@ -53,9 +53,10 @@ pub fn add(args: &AddArgs, context: &Context) -> CommandResult {
             create_slot(repository.client(), keyring, recipient, &new, &prompts()).map_err(|error| {
                 let failure = Failure::from(&error);
                 let made: Vec<&str> = slots.iter().map(|slot| slot.name.as_str()).collect();
-                match made.is_empty() {
-                    true => failure,
-                    false => failure.hint(format!("these were added before: {}", made.join(", "))),
+                if made.is_empty() {
+                    failure
+                } else {
+                    failure.hint(format!("these were added before: {}", made.join(", ")))
                 }
             })?;
         slots.push(Added {
@@ -98,9 +99,10 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
     for name in names {
         remove_slot(client, keyring, &name).map_err(|error| {
             let failure = Failure::from(&error);
-            match removed.is_empty() {
-                true => failure,
-                false => failure.hint(format!("these were removed before: {}", removed.join(", "))),
+            if removed.is_empty() {
+                failure
+            } else {
+                failure.hint(format!("these were removed before: {}", removed.join(", ")))
             }
         })?;
         removed.push(name);

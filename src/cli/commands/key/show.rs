@@ -113,12 +113,11 @@ fn show(context: &Context, slots: &[Slot]) -> CommandResult {
         row.extend([slot.opens_with.as_deref().unwrap_or("unknown"), &written]);
         table.row(row);
     }
-    match slots.is_empty() {
-        true => {
-            context.output.note("no key slots: only an exported key opens this repository");
-            Ok(Outcome::Done)
-        }
-        false => context.output.table(&table),
+    if slots.is_empty() {
+        context.output.note("no key slots: only an exported key opens this repository");
+        Ok(Outcome::Done)
+    } else {
+        context.output.table(&table)
     }
 }
 
@@ -178,9 +177,10 @@ pub fn export(args: &ExportArgs, context: &Context) -> CommandResult {
     }
     create_private(&args.output, text.expose().as_bytes()).map_err(|error| {
         let failure = Failure::from(&error);
-        match error.io_kind() == std::io::ErrorKind::AlreadyExists {
-            true => failure.hint("an export never replaces a file: choose another name"),
-            false => failure,
+        if error.io_kind() == std::io::ErrorKind::AlreadyExists {
+            failure.hint("an export never replaces a file: choose another name")
+        } else {
+            failure
         }
     })?;
     let document = object! {

@@ -139,9 +139,10 @@ fn renew(
     plan.troubles.extend(vanished);
     let struck = Struck::of(place, now.minus(wanted.keep_evidence))?;
     plan.troubles.extend(struck.troubles(&keys));
-    let done = match args.dry_run {
-        true => Extended { renewed: 0, troubles: plan.troubles.clone() },
-        false => extend::execute(place, &plan, &mut ledger, renewing)?,
+    let done = if args.dry_run {
+        Extended { renewed: 0, troubles: plan.troubles.clone() }
+    } else {
+        extend::execute(place, &plan, &mut ledger, renewing)?
     };
     let _ = ledger.save(now);
     Ok(row(args, place, plan, done))
@@ -169,12 +170,13 @@ fn tell(args: &ExtendArgs, context: &Context, row: &Row) -> CommandResult {
         let keys: String = shown.map(|key| format!("    {key}\n")).collect();
         return context.output.text(&format!("{name}: {would} of {objects} would be renewed\n{keys}"));
     }
-    match context.output.quiet {
-        true => Ok(Outcome::Done),
-        false => context.output.text(&format!(
+    if context.output.quiet {
+        Ok(Outcome::Done)
+    } else {
+        context.output.text(&format!(
             "{name}: {} of {objects} renewed; {} asked for\n",
             format::count(row.renewed),
             format::count(row.asked)
-        )),
+        ))
     }
 }

@@ -67,15 +67,14 @@ fn sweep_one(
     keep_evidence: Duration,
 ) -> Result<Row, LockError> {
     let plan = sweep::plan(place, args.older_than, keep_evidence, SystemClock.now())?;
-    let swept = match args.dry_run {
-        true => Swept { versions: plan.versions, bytes: plan.bytes, ..Swept::default() },
-        false => {
-            let progress = context.output.progress();
-            let interrupt = context.interrupt().map_err(|_| LockError::Interrupted)?;
-            let swept = sweep::execute(place, &plan, &lock::Context { monitor: &progress, interrupt });
-            progress.finish();
-            swept?
-        }
+    let swept = if args.dry_run {
+        Swept { versions: plan.versions, bytes: plan.bytes, ..Swept::default() }
+    } else {
+        let progress = context.output.progress();
+        let interrupt = context.interrupt().map_err(|_| LockError::Interrupted)?;
+        let swept = sweep::execute(place, &plan, &lock::Context { monitor: &progress, interrupt });
+        progress.finish();
+        swept?
     };
     Ok(Row {
         name: place.name.clone(),

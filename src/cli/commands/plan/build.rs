@@ -61,9 +61,10 @@ pub fn of_file(path: &Path, restart: bool, context: &Context) -> Result<Plan, Fa
     if !context.output.json {
         context.output.note(summary(&plan).trim_end());
     }
-    match plan.forecast.fits() {
-        true => Ok(plan),
-        false => Err(Failure::new(ErrorKind::Failed, "there is not enough space for what the plan restores")),
+    if plan.forecast.fits() {
+        Ok(plan)
+    } else {
+        Err(Failure::new(ErrorKind::Failed, "there is not enough space for what the plan restores"))
     }
 }
 

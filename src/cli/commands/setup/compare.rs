@@ -74,9 +74,10 @@ pub fn compare(context: &Context) -> Result<(), Failure> {
 }
 
 pub fn done(finished: Finished, verb: &str) -> Result<Finished, Failure> {
-    match finished.is_success() {
-        true => Ok(finished),
-        false => Err(Failure::new(ErrorKind::Failed, format!("lifeboat {verb} {}", finished.describe()))),
+    if finished.is_success() {
+        Ok(finished)
+    } else {
+        Err(Failure::new(ErrorKind::Failed, format!("lifeboat {verb} {}", finished.describe())))
     }
 }
 

@@ -65,9 +65,10 @@ pub fn collect(context: Context<'_>, options: CollectOptions) -> Result<CollectR
     context.repository.keyring().need(role, "collecting garbage")?;
     let begun = context.clock.elapsed();
     // Where another machine can write the same record, each look has to be a new one.
-    let repository = match context.repository.config().has_exclusive_create() {
-        true => context.repository.remembering(),
-        false => context.repository.clone(),
+    let repository = if context.repository.config().has_exclusive_create() {
+        context.repository.remembering()
+    } else {
+        context.repository.clone()
     };
     let context = Context { repository: &repository, ..context };
     let mut run = Run {

@@ -24,9 +24,10 @@ fn a_damaged_block_loses_its_files_alone_and_leaves_no_half_file() {
         assert!(lost.contains(&"/f10") && lost.len() <= 3, "{lost:?}");
         for n in 0..30u8 {
             let name = format!("f{n:02}");
-            match lost.contains(&format!("/{name}").as_str()) {
-                true => assert!(!place.has(&name), "{name} is half there"),
-                false => assert_eq!(place.read(&name), noise(90_000, n)),
+            if lost.contains(&format!("/{name}").as_str()) {
+                assert!(!place.has(&name), "{name} is half there")
+            } else {
+                assert_eq!(place.read(&name), noise(90_000, n))
             }
         }
         assert_eq!(summary.files as usize, 30 - lost.len());

@@ -163,10 +163,8 @@ impl Restore<'_> {
             load,
             self.mysql_client(Some(loaded)).reads(format!("CREATE TABLE {LOADED} (x INT);\n")),
         ];
-        let placed = match self.target.resumes {
-            true => format!(" OR table_schema = {}", literal(name)),
-            false => String::new(),
-        };
+        let placed =
+            if self.target.resumes { format!(" OR table_schema = {}", literal(name)) } else { String::new() };
         // Tables that were placed, and then dropped with their database, are loaded again.
         let query = format!(
             "SELECT COUNT(*) > 0 FROM information_schema.tables WHERE table_schema = {} AND \

@@ -308,15 +308,16 @@ impl Restore<'_> {
             database.expect.remove(TABLES);
         }
         let comparison = comparison(&database);
-        let command = match self.target.resumes && !is_common(at) {
+        let command = if self.target.resumes && !is_common(at) {
             // An interrupted run may have given it its name.
-            true => self.psql(COMMON).reads(format!(
+            self.psql(COMMON).reads(format!(
                 "SELECT datname AS place FROM {} ORDER BY datname = {} LIMIT 1 \\gset\n\
-                 \\connect :\"place\"\n{comparison}",
+             \\connect :\"place\"\n{comparison}",
                 one_of(&[at, name]),
                 literal(name)
-            )),
-            false => self.psql(at).reads(comparison),
+            ))
+        } else {
+            self.psql(at).reads(comparison)
         };
         let title = format!("compare the database {name} with its dump");
         Some(self.action(&format!("verify:{name}"), title, &[needs], vec![command]))

@@ -224,9 +224,10 @@ impl BlockingStore for Staged {
     fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
         if key.as_str().starts_with("sessions/") {
             // Removed beside the last look at the epoch records; nothing rests on it.
-            return match *self.dead.lock().unwrap_or_else(PoisonError::into_inner) {
-                true => Err(failure()),
-                false => self.inner.delete_now(key),
+            return if *self.dead.lock().unwrap_or_else(PoisonError::into_inner) {
+                Err(failure())
+            } else {
+                self.inner.delete_now(key)
             };
         }
         self.act(|| self.inner.delete_now(key))

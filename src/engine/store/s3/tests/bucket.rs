@@ -81,10 +81,7 @@ impl Bucket {
 
     /// A plain delete.
     pub fn delete(&mut self, key: &str) {
-        match self.is_versioned {
-            true => drop(self.add(key, None, None)),
-            false => drop(self.objects.remove(key)),
-        }
+        if self.is_versioned { drop(self.add(key, None, None)) } else { drop(self.objects.remove(key)) }
     }
 
     /// Deletes one version; whether that is allowed.
@@ -164,9 +161,10 @@ pub(super) fn delete(state: &mut State, request: &Request) -> Response {
     };
     let bypasses =
         request.headers.get("x-amz-bypass-governance-retention").is_some_and(|value| value == "true");
-    match !is_writer(state, request) && state.bucket.delete_version(&request.key, id, bypasses) {
-        true => Response::new(204),
-        false => Response::error(403, "AccessDenied"),
+    if !is_writer(state, request) && state.bucket.delete_version(&request.key, id, bypasses) {
+        Response::new(204)
+    } else {
+        Response::error(403, "AccessDenied")
     }
 }
 

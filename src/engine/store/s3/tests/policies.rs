@@ -24,10 +24,7 @@ pub(super) fn refusal(state: &State, request: &Request) -> Option<String> {
             let of = statements.iter().filter(|statement| statement["Effect"] == effect);
             of.filter(|one| matches(one, &asked)).any(|one| holds(one, request))
         };
-        match is("Allow") && !is("Deny") {
-            true => None,
-            false => Some(format!("{who}: {action} on {}", asked.resource)),
-        }
+        if is("Allow") && !is("Deny") { None } else { Some(format!("{who}: {action} on {}", asked.resource)) }
     })
 }
 
