@@ -114,7 +114,6 @@ impl Class {
         let mut choices = Vec::new();
         if self.runs().is_empty() && !self.has(']') {
             // Only special characters: the first of them would negate the class.
-
             choices.extend(['-', '!', '^'].into_iter().filter(|c| self.has(*c)).map(|c| format!("\\{c}")))
         } else {
             choices.push(format!("[{}]", self.spell_ascii()))

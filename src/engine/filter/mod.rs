@@ -131,7 +131,6 @@ impl Filter {
         let below_top = source_path.strip_prefix(b"/").unwrap_or(source_path);
         let rules = if self.rules.rules.iter().any(|rule| rule.buries(below_top)) {
             // `/mnt/**` applies to files in /mnt, not to a source below it that the user named as well.
-
             let others = self.rules.rules.iter().filter(|rule| !rule.buries(below_top));
             // A subset of rules that have already been compiled together.
             RuleSet::compile(others.cloned().collect()).map_or_else(|_| self.rules.clone(), Arc::new)

@@ -312,7 +312,7 @@ impl Restore<'_> {
             // An interrupted run may have given it its name.
             self.psql(COMMON).reads(format!(
                 "SELECT datname AS place FROM {} ORDER BY datname = {} LIMIT 1 \\gset\n\
-             \\connect :\"place\"\n{comparison}",
+                 \\connect :\"place\"\n{comparison}",
                 one_of(&[at, name]),
                 literal(name)
             ))
