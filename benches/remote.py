@@ -24,7 +24,6 @@ import os
 import random
 import re
 import shutil
-import signal
 import socket
 import statistics
 import struct
@@ -249,7 +248,7 @@ class Weed:
         sys.exit(f"SeaweedFS does not start; see {area / 'log'}")
 
     def stop(self):
-        self.child.send_signal(signal.SIGTERM)
+        self.child.kill()  # Its data is thrown away, and an orderly end can take minutes.
         self.child.wait(60)
 
 
