@@ -1,9 +1,9 @@
 //! The single definition of the command line.
 //!
-//! The parser, the help, the manual pages and the completions are all made from it and from the `Args` of
-//! each file in `commands/`. It says nothing about the meaning of a flag: `context` joins the flags with the
-//! environment and the configuration before a command acts. Clap deliberately does not read the environment,
-//! because the order of precedence needs to know whether a value came from a flag, a variable or the file.
+//! The parser, help, manual pages and completions are all generated from this module and the `Args` of each
+//! file in `commands/`. Flags are not interpreted here: `context` merges them with the environment and the
+//! configuration before a command runs. Clap deliberately does not read the environment, because precedence
+//! depends on whether a value came from a flag, a variable or the file.
 
 use std::ffi::OsString;
 
@@ -48,7 +48,7 @@ pub struct Cli {
     pub command: Command,
 }
 
-/// Says in the help where the global options are listed.
+/// Help footer that points to the list of global options.
 const OPTIONS_ELSEWHERE: &str = "`lifeboat help options` lists the options that every command takes.";
 
 /// The parser. The help of a command shows only its own options; the global ones have a separate page,
@@ -63,8 +63,8 @@ fn brief(command: clap::Command) -> clap::Command {
     command.after_help(format!("{examples}{OPTIONS_ELSEWHERE}")).mut_subcommands(brief)
 }
 
-/// Parses with only the command that seems to be named. Preparing all of them and their help takes several
-/// times as long as the rest of the start.
+/// Parses with only the subcommand that the arguments appear to name. Building every subcommand and its help
+/// takes several times as long as the rest of start-up.
 fn parse_named(typed: &[OsString]) -> Result<Cli, clap::Error> {
     let all = Cli::command();
     let named = typed.iter().skip(1).find_map(|word| all.find_subcommand(word)).cloned();

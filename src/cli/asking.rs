@@ -1,4 +1,4 @@
-//! Questions at the terminal whose answers are not secret.
+//! Terminal prompts for non-secret input.
 
 use crate::base::error_kind::ErrorKind;
 use crate::cli::exit::Failure;

@@ -1,4 +1,4 @@
-//! For commands that read snapshots without restoring: opens the repository, and prints an entry per line.
+//! Helpers for commands that browse snapshots: opening the repository and printing entries.
 //!
 //! With `--json`, long output is one JSON object per line; `find` and `diff` end with a line of counts.
 
@@ -27,7 +27,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::{escape, format};
 
-/// Most unreadable directories that are reported by name.
+/// Maximum number of unreadable directories reported by name.
 const REASONS_TOLD: usize = 3;
 
 /// An opened repository with its index, and the progress display.
@@ -40,7 +40,7 @@ pub struct Opened<'a> {
 }
 
 impl<'a> Opened<'a> {
-    /// Opens the repository with a key of at least `role`, which `doing` needs.
+    /// Opens the repository with a key of at least `role`. `doing` names the operation in errors.
     pub fn new(context: &'a Context, role: Role, doing: &str) -> Result<Self, Failure> {
         context.interrupt()?;
         let repository = opening::able(context, None, role, doing)?;
@@ -57,7 +57,7 @@ impl<'a> Opened<'a> {
         })
     }
 
-    /// Finds the snapshot called `name`. Remarks on the choice are printed once.
+    /// Finds the snapshot called `name`. Notes about the selection are printed only once.
     pub fn snapshot(&self, name: &SnapshotName, filter: &FilterArgs) -> Result<Snapshot, Failure> {
         let key = name.to_string();
         if let Some(snapshot) = self.chosen.borrow().get(&key) {
@@ -182,7 +182,7 @@ fn mode_text(mode: u32) -> String {
     text
 }
 
-/// Records that `known` is the known damage: for all hosts if the key allows it, or else on this machine.
+/// Saves the known damage: in the repository if the key allows it, otherwise on this machine.
 pub fn remember_damage(context: &Context, indexed: &IndexedRepository, known: &KnownDamage) {
     let (repository, before) = (indexed.repository(), indexed.damage());
     let kept = damage::save(repository, before, known, &notifying::host(context), SystemClock.now());
@@ -205,7 +205,7 @@ pub fn remember_damage(context: &Context, indexed: &IndexedRepository, known: &K
 
 /// Records damage found while reading from `indexed`, if it was not known before.
 pub fn remember_met(context: &Context, indexed: &IndexedRepository) {
-    // The past state of a repository says nothing about the present one.
+    // Damage seen with `--as-of` says nothing about the repository's current state.
     if context.global.as_of.is_none()
         && let Some(known) = indexed.newly_known()
     {

@@ -1,4 +1,4 @@
-//! Choosing snapshots on the command line: the filter options, and remarks on the choice.
+//! Snapshot selection on the command line: filter options and notes about the selected snapshot.
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
@@ -23,7 +23,7 @@ use crate::sys::process;
 use crate::system::action::CommandLine;
 use crate::text::escape;
 
-/// Older snapshots that are searched for a path that the chosen one does not have.
+/// Maximum number of older snapshots searched for a path that the selected snapshot lacks.
 const SEARCHED_MAX: usize = 50;
 
 /// Options that limit which snapshots a name can mean; all given kinds must match.
@@ -61,7 +61,8 @@ impl FilterArgs {
         }
     }
 
-    /// The filter for a name. Without a host, it prefers this machine to others with its host name.
+    /// The filter for resolving a name. Without `--host`, this machine is preferred over others that share
+    /// its host name.
     fn preferring_own(&self, repository: &Repository) -> Filter {
         let machine = if self.host.is_empty() { repository.machine_id() } else { None };
         Filter { machine, ..self.filter() }
@@ -79,7 +80,7 @@ pub fn choose(
     Ok(tell(context, choosing::choose(reading, name, &filter, SystemClock.now())?))
 }
 
-/// The snapshot `name`, for writing over this machine's own files: without a host, only its snapshots count.
+/// Like `choose`, for overwriting local files: a name without a host matches only this machine's snapshots.
 pub fn choose_own(
     context: &Context,
     reading: &Reading<'_>,
@@ -91,8 +92,9 @@ pub fn choose_own(
     Ok(tell(context, choosing::choose_own(reading, name, &filter, &own, SystemClock.now())?))
 }
 
-/// The snapshot called `name` among those with a complete dump of the database `dump`, or of any if it is
-/// empty. If the dump will replace own data (`is_own`), names without a host mean this machine's.
+/// Resolves `name` among the snapshots with a complete dump of the database `dump` (any database if empty).
+/// If the dump will replace local data (`is_own`), a name without a host matches only this machine's
+/// snapshots.
 pub fn choose_dump(
     context: &Context,
     reading: &Reading<'_>,
@@ -108,14 +110,14 @@ pub fn choose_dump(
         }
     };
     let any = filter.preferring_own(reading.repository.repository());
-    // If there is no such snapshot, or the name is an id, the error is about the selected snapshot.
+    // Ignore `dump` for an id or if nothing matches, so the caller can say which snapshot lacks it.
     let chosen = match name.base {
         Base::Id(_) => choose(&any),
         _ => {
             choose(&Filter { dump: Some(dump.to_owned()), ..any.clone() }).or_else(|_: Failure| choose(&any))
         }
     };
-    // A replacement machine may have another name than the one that made the backup.
+    // A replacement machine may be named differently from the machine that made the backup.
     let elsewhere = |failure: Failure| {
         let name = SnapshotName { host: None, ..name.clone() };
         let filter = Filter { dump: Some(dump.to_owned()), ..any.clone() };
@@ -126,13 +128,13 @@ pub fn choose_dump(
     Ok(tell(context, chosen.map_err(elsewhere)?))
 }
 
-/// The host that this machine's backups are recorded for, unless a job or an option names another.
+/// The host name for this machine's backups, unless a job or an option overrides it.
 pub fn own_host(context: &Context) -> Result<String, Failure> {
     let configured = context.settings()?.defaults.host.clone();
     Ok(configured.unwrap_or_else(|| host_for_key(&process::host_name())))
 }
 
-/// All hosts that this machine's backups are recorded for: its own, and those that its jobs name.
+/// All host names that this machine backs up under: its own and any set by its jobs.
 pub fn own_hosts(context: &Context) -> Result<Vec<String>, Failure> {
     let mut hosts = vec![own_host(context)?];
     for host in context.settings()?.job.values().filter_map(|job| job.host.as_ref()) {
@@ -172,7 +174,7 @@ pub fn select(
     Ok(shelf)
 }
 
-/// Prints the remarks on a choice.
+/// Prints any notes and warnings about the selection, and returns the snapshot.
 fn tell(context: &Context, chosen: Chosen) -> Snapshot {
     if let Some(damage) = &chosen.damage {
         context.read_past(damage);
@@ -192,8 +194,8 @@ pub fn path_of(path: Option<&Path>) -> Result<SnapPath, Failure> {
     SnapPath::parse(bytes).map_err(Failure::from)
 }
 
-/// Checks that `snapshot` has the typed path. Otherwise the failure suggests similar paths, another snapshot
-/// that has it, and the command to type: `verb`, the place, and `options`.
+/// Checks that `snapshot` contains the given path. If not, the error suggests similar paths, another snapshot
+/// that contains the path, and a command built from `verb` and `options`.
 pub fn expect_path(
     reading: &Reading<'_>,
     snapshot: &Snapshot,
@@ -208,7 +210,7 @@ pub fn expect_path(
     };
     let failure = Failure::from(missing);
     let repository = reading.repository.repository();
-    // Without the records there is no suggestion, but the failure is the same.
+    // If the snapshots cannot be listed, return the original error without a suggestion.
     let Ok(shelf) = Shelf::read(repository.client(), repository.keyring()) else { return Err(failure) };
     Err(match elsewhere(reading, &shelf, snapshot, &path) {
         None => failure,
@@ -221,15 +223,15 @@ pub fn expect_path(
     })
 }
 
-/// Names the newest snapshot for which `has` is true, after something was missing in another.
+/// Builds a hint that names the newest snapshot for which `has` is true.
 pub fn other(repository: &Repository, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
     let shelf = Shelf::read(repository.client(), repository.keyring()).ok()?;
     let found = shelf.snapshots.iter().rfind(|snapshot| has(snapshot))?;
     Some(format!("{} has one; name it {}", choose::describe(found), shelf.name_of(found)))
 }
 
-/// The snapshot that has `path`: the newest of another job of this host, an older one of the same job, or the
-/// newest of another host.
+/// Finds another snapshot that contains `path`. Tries the newest of this host's other jobs, then older
+/// snapshots of the same job, then the newest of other hosts.
 fn elsewhere<'a>(
     reading: &Reading<'_>,
     shelf: &'a Shelf,

@@ -1,7 +1,7 @@
-//! The context of a command: its flags, joined with the environment and the configuration.
+//! The context of a command: its flags, merged with the environment and the configuration.
 //!
-//! The order is always the same: a flag beats its variable, which beats the configuration. The configuration
-//! is only read when a value from it is needed, so `version` works even if the file is broken.
+//! A flag always overrides its environment variable, which overrides the configuration. The configuration is
+//! read lazily, so `version` works even if the file is broken.
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeSet;
@@ -29,18 +29,17 @@ use crate::store::{self, Store};
 use crate::sys::signal;
 use crate::text::format;
 
-/// The context that every command works with.
 #[derive(Debug)]
 pub struct Context {
     /// Options typed before or after the command.
     pub global: GlobalArgs,
     pub environment: Environment,
     pub output: Output,
-    /// Counts retries, waits and other work of the wrappers around stores.
+    /// Counters for retries, waits and other activity in the store wrappers.
     pub counters: Arc<Counters>,
-    /// Ignorable damage that was already reported.
+    /// Non-fatal damage that has already been reported.
     past_damage: RefCell<BTreeSet<String>>,
-    /// Reports local problems that do not end a command, each once.
+    /// Reports each non-fatal local problem once.
     pub listener: Listener,
     /// True if the repository lacks snapshots that this machine made, and nobody has acknowledged it.
     pub has_lost_snapshots: Cell<bool>,
@@ -52,23 +51,23 @@ pub struct Context {
 /// The repository to use, and the ways to open it.
 #[derive(Clone, Debug, Default)]
 pub struct RepositoryChoice {
-    /// Its name in the configuration, if it has one.
+    /// The repository's name in the configuration, if any.
     pub name: Option<String>,
     pub url: String,
     pub fingerprint: Option<String>,
     /// Files of age or ssh identities, tried in order.
     pub identity_files: Vec<PathBuf>,
     pub passphrase: Option<PassphraseSource>,
-    /// Files with keys that the configuration names and this machine lacks.
+    /// Configured key files that are missing on this machine.
     pub lost_keys: Vec<PathBuf>,
-    /// Limits, retries and other options of its store.
+    /// Limits, retries and other store options.
     pub tuning: Tuning,
-    /// Its replicas, if there are several stores.
+    /// The replicas, if the repository has several stores.
     pub replicas: Vec<ReplicaSpec>,
     pub set: SetOptions,
-    /// The command that warms objects up, instead of the store.
+    /// A command that warms up cold objects, replacing the store's own mechanism.
     pub warm_up_command: Option<String>,
-    /// Show its stores as they were at this time.
+    /// View the stores as they were at this time.
     pub as_of: Option<Timestamp>,
     /// The locks of snapshots younger than this are renewed.
     pub lock_window: Option<Duration>,
@@ -105,7 +104,7 @@ impl Context {
         Ok(self.settings.get_or_init(|| settings))
     }
 
-    /// Reports damage that a command can ignore, once. The command continues, but does not end with status 0.
+    /// Reports non-fatal damage once. The command continues, but exits with a non-zero status.
     pub fn read_past(&self, damage: &str) {
         if self.past_damage.borrow_mut().insert(damage.to_owned()) {
             self.output.warn(damage);
@@ -121,7 +120,7 @@ impl Context {
         self.settings.get().is_some()
     }
 
-    /// A flag that SIGINT, SIGTERM and SIGHUP set from now on; a second SIGINT ends the process.
+    /// Starts catching SIGINT, SIGTERM and SIGHUP, and returns the flag they set. A second SIGINT exits.
     pub fn interrupt(&self) -> Result<&Interrupt, Failure> {
         if !self.watches_signals.replace(true) {
             signal::watch(&self.interrupt)?;
@@ -129,7 +128,7 @@ impl Context {
         Ok(&self.interrupt)
     }
 
-    /// The flag of `interrupt`, only for reading. Until a command calls `interrupt`, signals end the process.
+    /// The interrupt flag, without catching signals: until `interrupt` is called, they end the process.
     pub fn interrupt_flag(&self) -> &Interrupt {
         &self.interrupt
     }
@@ -178,7 +177,7 @@ impl Context {
         Ok(named.map(|url| self.expand_home(url)))
     }
 
-    /// A second repository, with the keys given for it, those of its configuration, or the first one's.
+    /// A second repository. Uses `keys` if given, else its configured keys, else the first repository's.
     pub fn other_repository(&self, url: &str, keys: &OtherKeys) -> Result<RepositoryChoice, Failure> {
         let settings = self.settings()?;
         let url = self.expand_home(url.to_owned());
@@ -200,7 +199,7 @@ impl Context {
         Ok(choice)
     }
 
-    /// Shells do not expand the `~` of --repo=~/DIR.
+    /// Expands a leading `~/`, which shells leave alone in `--repo=~/DIR`.
     pub fn expand_home(&self, url: String) -> String {
         let home = self.environment.get("HOME").and_then(|home| home.to_str());
         match (url.strip_prefix("~/"), home) {
@@ -224,7 +223,7 @@ impl Context {
         self.keys(choice, Some(repository))
     }
 
-    /// Adds the ways to open the repository.
+    /// Fills in the store options and the keys that open the repository.
     fn keys(
         &self,
         mut choice: RepositoryChoice,
@@ -237,7 +236,7 @@ impl Context {
         let variables = (Vec::from_iter(variable), PassphraseSource::of_environment(&self.environment));
         for (identity_files, passphrase) in [flags, variables] {
             if !identity_files.is_empty() || passphrase.is_some() {
-                // Another key must not hide that this one does not open it.
+                // Use only the explicit key: a fallback would hide that it does not open the repository.
                 return RepositoryChoice { identity_files, passphrase, ..choice };
             }
         }
@@ -284,7 +283,7 @@ impl Context {
         self.directory(&self.global.cache_dir, "LIFEBOAT_CACHE_DIR", configured, Base::Cache)
     }
 
-    /// The directory of remembered fingerprints and journals.
+    /// The directory of pinned fingerprints and journals.
     pub fn state_dir(&self) -> Result<PathBuf, Failure> {
         let configured = &self.settings()?.defaults.state_dir;
         self.directory(&self.global.state_dir, "LIFEBOAT_STATE_DIR", configured, Base::State)
@@ -311,26 +310,25 @@ impl Context {
         let listener = self.listener.clone();
         let mut paths = LocalPaths { cache: self.cache_dir()?, state: self.state_dir()?, listener };
         if self.global.as_of.is_some() {
-            // The past has other segments, whose index must not replace today's.
+            // `--as-of` sees different index segments, so it gets its own cache.
             paths.cache.push("as-of");
         }
         Ok(paths)
     }
 
-    /// The memory that may be used, if it was limited.
     pub fn memory_limit(&self) -> Result<Option<u64>, Failure> {
         Ok(self.global.memory_limit.or(self.settings()?.defaults.memory_limit))
     }
 }
 
 impl RepositoryChoice {
-    /// Its name in the configuration, or else its address without options.
+    /// The repository's configured name, or else its URL without options.
     pub fn title(&self) -> String {
         let address = || self.url.split('?').next().unwrap_or(&self.url).to_owned();
         self.name.clone().unwrap_or_else(address)
     }
 
-    /// Takes the keys that the configuration names. Lost files are noted: another key may open it.
+    /// Uses the configured keys. Missing files are only recorded, because another key may still work.
     fn take_keys(&mut self, repository: &RepositorySettings) {
         let is_lost = |path: &PathBuf| matches!(path.try_exists(), Ok(false));
         (self.lost_keys, self.identity_files) = repository.identity_file.iter().cloned().partition(is_lost);

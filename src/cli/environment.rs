@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use crate::sys::process;
 
-/// Every variable that is read, and its purpose; a flag beats its variable, which beats the configuration.
+/// Every variable that is read, with its purpose. Precedence: flag, then variable, then configuration.
 pub const VARIABLES: &[(&str, &str)] = &[
     ("LIFEBOAT_REPO", "The repository, as with --repo."),
     ("LIFEBOAT_CONFIG", "The configuration file, as with --config."),
@@ -52,19 +52,19 @@ pub const VARIABLES: &[(&str, &str)] = &[
     ("COLUMNS", "The width of tables, if the terminal does not report it."),
 ];
 
-/// Kinds of local files, each with its usual place.
+/// Kinds of local files, each with a default directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Base {
     /// lifeboat.toml.
     Configuration,
     /// The index and the catalogue, which can be rebuilt.
     Cache,
-    /// Remembered fingerprints and journals, which should last.
+    /// Pinned fingerprints and journals, which should persist.
     State,
 }
 
 impl Base {
-    /// In order: systemd's variable, the XDG variable, the place below the home directory, and root's place.
+    /// In order: systemd's variable, the XDG variable, the path under `HOME`, and the fallback for root.
     fn places(self) -> (&'static str, &'static str, &'static str, &'static str) {
         match self {
             Base::Configuration => ("CONFIGURATION_DIRECTORY", "XDG_CONFIG_HOME", ".config", "/etc/lifeboat"),
@@ -87,7 +87,7 @@ impl Base {
 #[derive(Clone, Default)]
 pub struct Environment {
     variables: BTreeMap<OsString, OsString>,
-    /// Root has places for local files even without a home directory.
+    /// Root has default directories even without `HOME`.
     pub is_root: bool,
 }
 
@@ -114,7 +114,7 @@ impl Environment {
         self.get(name).map(PathBuf::from)
     }
 
-    /// The default directory for such files: systemd's first, because a service may have no home.
+    /// The default directory for `base`. systemd's takes precedence, because a service may have no home.
     pub fn base(&self, base: Base) -> Option<PathBuf> {
         let (unit, xdg, below_home, of_root) = base.places();
         // A unit may have several directories, separated by colons.
@@ -135,7 +135,7 @@ impl std::fmt::Debug for Environment {
     }
 }
 
-/// The value of a variable that is configured as the source of a secret (`env:NAME`). It is read when needed.
+/// Reads a variable on demand, such as one configured as the source of a secret (`env:NAME`).
 pub fn named(name: &str) -> Option<OsString> {
     std::env::var_os(name).filter(|value| !value.is_empty())
 }

@@ -1,8 +1,8 @@
 //! How a command ends: the only place where a failure becomes a message and an exit status.
 //!
-//! A `Failure` contains what the user reads: a kind, a message with the chain of causes, and a hint at what
-//! to do next. It is printed once, at the top. Errors of the floors below are converted by `Failure::of`,
-//! which walks their sources; they never print themselves.
+//! A `Failure` holds what the user sees: a kind, a message with the chain of causes, and a hint about what to
+//! do next. It is printed once, at the top level. Lower layers never print errors; `Failure::of` converts
+//! them by walking their sources.
 
 use std::error::Error;
 use std::fmt::Write as _;
@@ -17,16 +17,16 @@ use crate::text::escape;
 
 pub type CommandResult = Result<Outcome, Failure>;
 
-/// While it exists, ends the process some time after an interrupt. It is for work that can safely be aborted,
-/// and may block without checking for interrupts, such as on a dead mount or a mail server.
+/// A guard that, until dropped, exits the process a grace period after an interrupt. For work that is safe to
+/// abort but may block without checking for interrupts, e.g. on a dead mount or a mail server.
 pub struct Deadline(Arc<AtomicBool>);
 
 impl Deadline {
-    /// Grace period for work that has nothing in progress.
+    /// Grace period for commands with nothing to finish.
     pub const SHORT: Duration = Duration::from_millis(1500);
     const LOOK: Duration = Duration::from_millis(100);
 
-    /// Ends the process with `status`, `grace` after `interrupt` is set.
+    /// Exits the process with `status` once `interrupt` has been set for `grace`.
     pub fn start(interrupt: &Interrupt, grace: Duration, status: u8) -> Self {
         let is_over = Arc::new(AtomicBool::new(false));
         let (interrupt, over) = (interrupt.clone(), Arc::clone(&is_over));
@@ -54,7 +54,7 @@ impl Drop for Deadline {
 pub enum Outcome {
     /// Success: exit status 0.
     Done,
-    /// The command has reported a problem itself, and only the exit status remains, as for damage.
+    /// The command already reported a problem, such as damage; this only sets the exit status.
     Told(ErrorKind),
 }
 
@@ -67,13 +67,13 @@ impl Outcome {
     }
 }
 
-/// A command's failure, for people and, with `--json`, for scripts.
+/// A command's failure, printable as human-readable text or as JSON.
 #[derive(Clone, Debug)]
 pub struct Failure {
     kind: ErrorKind,
     message: String,
     hint: Option<String>,
-    /// The reader of standard output has gone, so there is nobody to tell.
+    /// True if standard output was a closed pipe; such a failure is not reported.
     pub is_broken_pipe: bool,
 }
 
@@ -88,7 +88,7 @@ impl Failure {
         Self::new(ErrorKind::Usage, message)
     }
 
-    /// An error of a lower floor, with all its sources: "outer: inner: innermost".
+    /// Converts an error from a lower layer, with all its sources: "outer: inner: innermost".
     pub fn of(kind: ErrorKind, error: &(dyn Error + 'static)) -> Self {
         Self::new(kind, chain(error))
     }
@@ -102,13 +102,13 @@ impl Failure {
         }
     }
 
-    /// Adds a hint at what to do next.
+    /// Sets the hint about what to do next.
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
     }
 
-    /// Adds a hint below the one that it has.
+    /// Appends a hint below any existing hint.
     pub fn also_hint(self, hint: &str) -> Self {
         let both = self.hint.as_ref().map_or_else(|| hint.to_owned(), |first| format!("{first}\n{hint}"));
         self.hint(both)
@@ -120,7 +120,7 @@ impl Failure {
         self
     }
 
-    /// Prepends what was being done.
+    /// Prefixes the message with the operation that failed.
     pub fn context(mut self, what: impl std::fmt::Display) -> Self {
         self.message = format!("{what}: {}", self.message);
         self

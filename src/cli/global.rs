@@ -1,7 +1,6 @@
 //! The options of every command.
 //!
-//! They are separate from `args`, which uses the modules of all commands, because these modules use the
-//! options.
+//! Kept out of `args` to avoid a cycle: `args` imports every command, and the commands use these options.
 
 use std::path::PathBuf;
 
@@ -117,7 +116,8 @@ pub enum ColorWhen {
     Never,
 }
 
-/// The options that opened the repository: the configuration may refer to keys that are not here yet.
+/// The options that opened the repository, for repeating in suggested commands. They are needed because the
+/// configuration may name keys that are not on this machine yet.
 pub fn opening_options(url: Option<&str>, global: &GlobalArgs) -> String {
     let path = |path: &PathBuf| path.to_string_lossy().into_owned();
     let repo = url.map(str::to_owned).or_else(|| global.repo.clone());

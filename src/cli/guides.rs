@@ -9,7 +9,7 @@ use pulldown_cmark::{CodeBlockKind, Event, HeadingLevel, Options, Parser, Tag, T
 
 #[derive(Clone, Copy, Debug)]
 pub struct Guide {
-    /// Its name, such as `replicas`; the manual page is lifeboat-replicas(7).
+    /// The guide's name, such as `replicas`; the manual page is lifeboat-replicas(7).
     pub name: &'static str,
     pub markdown: &'static str,
 }
@@ -42,7 +42,7 @@ pub const GUIDES: &[Guide] = guides![
     "json",
 ];
 
-/// The body of the manual page that `markdown` describes.
+/// Converts `markdown` to the body of a manual page.
 pub fn roff(markdown: &str) -> String {
     let mut page = Page::default();
     for event in Parser::new_ext(markdown, Options::ENABLE_TABLES) {
@@ -75,7 +75,7 @@ impl Page {
             }
             Event::End(TagEnd::CodeBlock) => self.block("", ".fi\n.RE"),
             Event::End(TagEnd::Heading(level)) => self.heading(level),
-            // The text of a list item without blank lines is not a paragraph of its own.
+            // Items of a tight list produce no paragraph events, so they are handled separately.
             Event::End(TagEnd::Paragraph) => self.block(".PP", ""),
             Event::End(TagEnd::Item) => self.block(".IP \\(bu 2", ""),
             Event::End(TagEnd::TableCell) => {
@@ -100,13 +100,13 @@ impl Page {
         }
     }
 
-    /// Writes the collected text between two requests.
+    /// Writes the collected text between two roff requests.
     fn block(&mut self, before: &str, after: &str) {
         let text = std::mem::take(&mut self.text);
         if !text.is_empty() {
             self.line(before);
             for line in text.trim_end().lines() {
-                // A line that starts with a dot or a quote would be a request.
+                // Roff would parse a line that starts with a dot or a quote as a request.
                 let guard = if line.starts_with(['.', '\'']) { "\\&" } else { "" };
                 let _ = writeln!(self.roff, "{guard}{line}");
             }

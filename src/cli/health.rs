@@ -25,7 +25,7 @@ use crate::runbook::runs::Runs;
 use crate::sys::clock::SystemClock;
 use crate::text::escape::shell;
 
-/// The state according to local files. `expects` records jobs that have never run as expected from now on.
+/// Computes health from local files. With `expects`, jobs that have never run are expected from now on.
 pub fn picture(context: &Context, expects: bool) -> Result<Health, Failure> {
     let settings = context.settings()?;
     let state = context.state_dir()?;
@@ -94,7 +94,7 @@ fn undelivered(context: &Context) -> u64 {
     deliveries.filter(|delivery| is_open(delivery.state)).count() as u64
 }
 
-/// Unfinished runs of runbooks that are not active.
+/// Runbook runs that are unfinished but not currently executing.
 fn unfinished(runs: &Runs) -> Vec<Problem> {
     let open = runs.open_runs(None).into_iter().filter(|run| !runs.is_active(run));
     let problem = |run: String| {
@@ -120,15 +120,15 @@ fn restores(state: &Path) -> Vec<Problem> {
     rescues.iter().map(told).chain(plans).collect()
 }
 
-/// Queries every configured repository, or the chosen one, for the latest backups of all hosts. If a query
-/// fails, that is a warning, and the old data remains. Returns why the first failed.
+/// Queries every configured repository, or the chosen one, for the latest backups of all hosts. A failed
+/// query prints a warning and keeps the old data. Returns the kind of the first failure.
 pub fn refresh(context: &Context) -> Result<Option<ErrorKind>, Failure> {
     let mut silent = None;
     let mut asked = BTreeSet::new();
     let names = context.settings()?.repository.keys().cloned().map(Some);
     for repository in names.chain([None]) {
         let job = JobSettings { repository, ..JobSettings::default() };
-        // The last one is the repository of --repo or the variable, if it is not in the configuration.
+        // The final `None` covers a repository given only by `--repo` or `LIFEBOAT_REPO`.
         let Ok(choice) = context.repository(Some(&job)) else { continue };
         let title = choice.title();
         if asked.insert(title.clone())

@@ -57,7 +57,7 @@ macro_rules! without_hint {
     )* };
 }
 
-/// `?` passes the error itself, not a reference to it.
+/// Adds by-value conversions, which `?` needs.
 macro_rules! by_value {
     ($($error:ty),* $(,)?) => { $(
         impl From<$error> for Failure {

@@ -1,7 +1,7 @@
 //! The hooks of a job: `before`, `after` and `on_failure`.
 //!
-//! `after` undoes the work of `before`, so it runs whenever `before` has started, and no interrupt ends it:
-//! an application that was stopped for its backup must be started again, whatever the result.
+//! `after` undoes the work of `before`, so it runs whenever `before` has started and cannot be interrupted:
+//! an application that was stopped for its backup must be restarted, whatever the result.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ pub fn around(
         context.output.note(&format!("interrupted; the hook `after` of job {} still runs", job.0));
     }
     let facts = facts(&done);
-    // Each one runs, even if an earlier one failed.
+    // Every `after` hook runs, even if an earlier one failed.
     let undone = hooks.after.iter().map(|script| run(job, "after", script, &facts, None));
     let undone = undone.fold(Ok(()), Result::and);
     let result = match (done, undone) {
@@ -45,7 +45,7 @@ pub fn around(
     Err(failed(job, result))
 }
 
-/// Runs the `on_failure` hooks of `job`; returns the failure, with any error of the hooks.
+/// Runs the `on_failure` hooks of `job`; returns `failure` with any hook errors appended.
 pub fn failed(job: Job<'_>, failure: Failure) -> Failure {
     let facts = facts(&Err(failure.clone()));
     let failures = job.1.hooks.on_failure.iter().map(|script| run(job, "on_failure", script, &facts, None));

@@ -32,7 +32,7 @@ pub const CREDENTIALS: &str = "aws-credentials.age";
 pub const SITE: &str = "site";
 
 pub const SCHEMA: &str = "lifeboat.kit/1";
-/// Longest file of the archive that is held in memory.
+/// Maximum size of a kit file that is read into memory.
 pub const FILE_MAX_BYTES: u64 = 1 << 20;
 
 /// How many shares there are, and how many are needed.
@@ -46,20 +46,20 @@ pub struct Sharing {
 pub struct Manifest {
     pub schema: String,
     pub made: Timestamp,
-    /// The host whose configuration it restores.
+    /// The host whose configuration the kit restores.
     pub host: String,
     /// The repository's stores; the main one comes first.
     pub urls: Vec<String>,
     pub fingerprint: String,
-    /// The key slot for its passphrase.
+    /// The key slot for the kit's passphrase.
     pub slot: String,
     /// Set if the passphrase is divided into shares.
     pub sharing: Option<Sharing>,
 }
 
 impl Manifest {
-    /// The jobs that are backed up to other repositories than the kit's, each with the name of its own.
-    /// Empty if the configuration does not have the kit's repository: then it is another site's.
+    /// The jobs that use a different repository from the kit's, as (job, repository) pairs. Empty if the
+    /// kit's repository is not configured here, which means that the kit belongs to another site.
     pub fn jobs_elsewhere<'a>(&self, settings: &'a Settings) -> Vec<(&'a str, &'a str)> {
         let place =
             |url: &str| directory_of(url).unwrap_or_else(|| url.split('?').next().unwrap_or(url).into());
@@ -73,7 +73,7 @@ impl Manifest {
     }
 }
 
-/// Says that a kit does not bring back `job`, and which kit would.
+/// The warning that a kit does not cover `job`, with the command to create one that does.
 pub fn not_covered(job: &str, repository: &str) -> String {
     let (name, file) = (escape::shell(repository), escape::shell(&format!("{FOLDER}-{repository}.tar")));
     format!(
@@ -87,7 +87,7 @@ pub fn is_unpacked(file: &Path) -> bool {
     file.parent().is_some_and(|dir| dir.ends_with(FOLDER) || dir.join(MANIFEST).exists())
 }
 
-/// Whether nothing opens the repository but the passphrase that `kit open` has left.
+/// Whether the repository's only available key is the passphrase file left by `kit open`.
 pub fn is_only_key(repository: &RepositorySettings) -> bool {
     repository.passphrase_file.as_deref().is_some_and(is_unpacked)
         && !repository.identity_file.iter().any(|file| file.exists())
@@ -138,7 +138,7 @@ pub struct Note {
     /// A hash of the configuration and the files beside it.
     pub digest: Option<String>,
     pub slot: String,
-    /// True if the repository no longer had that slot.
+    /// True if `slot` was missing from the repository when last checked.
     pub has_lost_key: bool,
 }
 
@@ -169,7 +169,7 @@ fn place(context: &Context) -> Result<PathBuf, Failure> {
     Ok(context.state_dir()?.join("kit"))
 }
 
-/// The line of `status` about the kit.
+/// The problem that `status` shows if the kit is out of date.
 pub fn problem(context: &Context) -> Option<Problem> {
     let note = Note::read(context)?;
     let text = note.complaint(context)?.to_owned();
@@ -181,14 +181,15 @@ pub fn problem(context: &Context) -> Option<Problem> {
     Some(Problem::new("kit", text, command))
 }
 
-/// Records whether the repository still has the kit's key slot, for `status`; repeated after errors.
+/// Records whether the repository still has the kit's key slot, for `status`. Errors are ignored, because a
+/// later call retries.
 pub fn look_for_key(context: &Context, client: &Client) {
     let note = Note::read(context).filter(|note| note.location == client.location());
     if let (Some(mut note), Ok(slots)) = (note, list_slots(client)) {
         let has_lost_key = !slots.iter().any(|slot| slot.name == note.slot);
         if has_lost_key != note.has_lost_key {
             note.has_lost_key = has_lost_key;
-            // As above.
+            // If saving fails, a later call retries.
             let _ = note.save(context);
         }
     }

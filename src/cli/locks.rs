@@ -1,4 +1,4 @@
-//! Locks on the command line: store by store, and after each backup.
+//! Object Lock helpers: per-store access for commands, and lock renewal after each backup.
 
 use std::time::Duration;
 
@@ -21,10 +21,10 @@ use crate::text::format;
 
 /// How long a snapshot is protected by default.
 const WINDOW_DEFAULT: Duration = Duration::from_secs(30 * 86_400);
-/// How long evidence is kept locked by default: a year, and a month for an audit.
+/// How long evidence is kept locked by default: a year, plus a month for an audit.
 const EVIDENCE_DEFAULT: Duration = Duration::from_secs(400 * 86_400);
 
-/// The stores of `choice`, each separately; reports and leaves out those that cannot be opened.
+/// Opens each store of `choice` separately. A replica that cannot be opened is reported and skipped.
 pub fn places(context: &Context, choice: &RepositoryChoice) -> Result<Vec<Place>, Failure> {
     let open = |name: Option<&str>, url: &str| {
         let client = choice.open(url, false).and_then(Client::new);
@@ -65,7 +65,7 @@ fn places_beneath(client: &Client) -> Result<Vec<Place>, StoreError> {
     .collect()
 }
 
-/// Snapshots younger than this are protected: as typed, as configured, or as long as objects are locked.
+/// The age up to which snapshots are protected: from the option, the configuration or the lock duration.
 pub fn window(typed: Option<Duration>, choice: &RepositoryChoice, places: &[Place]) -> Duration {
     let longest = places.iter().filter_map(|place| Some(place.policy()?.duration)).max();
     typed.or(choice.lock_window).or(longest).unwrap_or(WINDOW_DEFAULT)
@@ -76,7 +76,7 @@ pub fn evidence_window(choice: &RepositoryChoice) -> Duration {
     choice.lock_evidence.unwrap_or(EVIDENCE_DEFAULT)
 }
 
-/// The remembered retentions of a place; losing them only costs a few more requests.
+/// A store's cached retention dates; losing them only costs a few more requests.
 pub fn ledger(context: &Context, place: &Place) -> Ledger {
     let directory = context.local_paths().map(|paths| paths.cache.join("locks"));
     directory
@@ -88,7 +88,7 @@ pub fn title(place: &Place) -> String {
     place.name.clone().unwrap_or_else(|| place.client.location())
 }
 
-/// The failure of a command about locks if no store locks anything.
+/// The error for a lock command when no store has a lock policy.
 pub fn no_policy() -> Failure {
     Failure::usage("no store of this repository locks its objects").hint(
         "put lock = \"governance\" or \"compliance\" into [repository.NAME.s3], or ?lock=… into the URL; \
@@ -144,7 +144,7 @@ fn renew(
     keys.extend(scope::packs(report.live_packs.iter().copied())?);
     let extended = renew_keys(place, policy, &keys, &mut ledger, &locking)?;
     let mut troubles = extended.troubles;
-    // One object is checked in any case: a server may accept retentions and forget them.
+    // Always read one lock back, because a server may accept retention settings and then drop them.
     let vault = place.client.store().vault();
     let held = vault.map(|vault| place.client.finish(vault.retention(&own, None)));
     if matches!(held, Some(Ok(None))) {
@@ -155,7 +155,7 @@ fn renew(
     Ok(troubles)
 }
 
-/// Plans and renews at once.
+/// Plans and executes a renewal in one call.
 pub fn renew_keys(
     place: &Place,
     policy: &LockPolicy,

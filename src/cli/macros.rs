@@ -1,4 +1,4 @@
-//! Macros for repeated parts of commands: examples in the help, JSON objects, and words for values.
+//! Macros for command boilerplate: help examples and JSON objects.
 
 /// The examples in a command's help, with remarks: `examples! { "lifeboat version": "Show the version." }`.
 macro_rules! examples {

@@ -18,7 +18,7 @@ use crate::cli::settings::SYSTEM_FILE;
 
 #[derive(Clone, Debug)]
 pub struct Page {
-    /// Its name, such as `lifeboat-backup`.
+    /// The page's name, such as `lifeboat-backup`.
     pub name: String,
     pub section: u8,
     pub roff: String,
@@ -44,7 +44,7 @@ pub fn pages(mut root: clap::Command) -> Vec<Page> {
 
 fn collect(command: &clap::Command, pages: &mut Vec<Page>) {
     let name = command.get_display_name().unwrap_or(command.get_name());
-    // Writing to memory cannot fail; an incomplete page would fail the test that compares them.
+    // Writing to memory cannot fail, and the test of the generated pages would catch an incomplete page.
     pages.push(page(name, 1, &render(command, name).unwrap_or_default()));
     command.get_subcommands().for_each(|command| collect(command, pages));
 }
@@ -80,7 +80,7 @@ fn render(command: &clap::Command, name: &str) -> io::Result<String> {
     Ok(String::from_utf8_lossy(&body).into_owned())
 }
 
-/// Adds the title, and definitions that every part would repeat.
+/// Adds the title, and emits the preamble once instead of in every section.
 ///
 /// The title is written here because the library omits an empty date, which moves the following fields.
 fn page(name: &str, section: u8, body: &str) -> Page {
@@ -88,7 +88,7 @@ fn page(name: &str, section: u8, body: &str) -> Page {
     let title = name.to_uppercase();
     let source = concat!("lifeboat ", env!("CARGO_PKG_VERSION"));
     let head = format!("{PREAMBLE}.TH \"{title}\" \"{section}\" \"\" \"{source}\" \"Lifeboat\"\n");
-    // Roff is ASCII; groff spells other characters by code point.
+    // Roff is ASCII, so other characters are written as groff code point escapes.
     let spell = |c: char| if c.is_ascii() { c.to_string() } else { format!("\\[u{:04X}]", u32::from(c)) };
     let roff = head + &body.replace(PREAMBLE, "").chars().map(spell).collect::<String>();
     Page { name: name.to_owned(), section, roff }

@@ -1,4 +1,4 @@
-//! The manual pages about files that people write: Markdown, with the keys from the tables that check them.
+//! Manual pages for hand-written files: Markdown text plus the keys from the validation schemas.
 
 use clap_mangen::roff::{Roff, bold, roman};
 
@@ -8,7 +8,7 @@ use crate::plan::file::schema::FILE as PLAN_FILE;
 use crate::runbook::schema::FILE as RUNBOOK;
 use crate::schema::{Field, Kind};
 
-/// Names, texts and keys.
+/// Each page's name, Markdown text and schema.
 const PAGES: [(&str, &str, &[Field]); 3] = [
     ("lifeboat.toml", include_str!("guides/lifeboat.toml.md"), Settings::KEYS),
     ("lifeboat-plan-file", include_str!("guides/lifeboat-plan-file.md"), PLAN_FILE),
@@ -50,7 +50,7 @@ fn header(path: &str, field: &Field) -> String {
     }
 }
 
-/// A section with every key. Tables whose keys depend on their type have sections of their own.
+/// Writes a section listing every key. Tables whose keys depend on their type get their own sections.
 fn section(title: &str, help: &str, fields: &[Field], roff: &mut Roff) {
     roff.control("SH", [title]);
     if !help.is_empty() {
@@ -74,7 +74,7 @@ fn has_variants(fields: &[Field]) -> bool {
     fields.iter().any(|field| matches!(field.kind, Kind::Variant(_)))
 }
 
-/// One key, followed by the keys of its table.
+/// Writes one key and, if it is a table, its nested keys.
 fn entry(field: &Field, path: &str, roff: &mut Roff) {
     let name = format!("{path}{}", field.name);
     let required = if field.is_required { " Required." } else { "" };

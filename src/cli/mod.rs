@@ -1,8 +1,8 @@
 //! Floor 9: the command line. Only this floor reads the environment and ends the process.
 //!
-//! The flags (`args`) are joined with the environment and the configuration (`context`), and a file of
-//! `commands` turns them into calls of the floors below. Every way to end goes through `exit`. It is part of
-//! the library, not of the binary, so that tests and the manual can use its definition.
+//! The flags (`args`) are merged with the environment and the configuration (`context`), and a module in
+//! `commands` turns them into calls to the lower floors. Every exit path goes through `exit`. The CLI is part
+//! of the library rather than the binary, so that tests and the manual can use its definition.
 
 #[macro_use]
 mod macros;
@@ -68,7 +68,7 @@ fn run(typed: Vec<OsString>, environment: Environment) -> u8 {
     if typed.get(1).is_some_and(|word| word == watchdog::WORD) {
         return watchdog::watch();
     }
-    // If it fails, signals end the process all the same, with the system's status.
+    // If this fails, signals still end the process, just with the default status.
     let _ = signal::end_with(ErrorKind::Interrupted.exit_status());
     let wants_json = typed.iter().take_while(|word| *word != "--").any(|word| word == "--json");
     let cli = match args::parse(typed) {
@@ -100,12 +100,13 @@ fn run(typed: Vec<OsString>, environment: Environment) -> u8 {
     status
 }
 
-/// How long a command may take to end after an interrupt, and its status then; no limit for undoing.
+/// The grace period after an interrupt, and the exit status when it expires. `None` for commands that may
+/// have work to undo.
 fn grace(command: &Command) -> Option<(Duration, u8)> {
     let interrupted = ErrorKind::Interrupted.exit_status();
     match command {
         Command::Watch(_) | Command::Monitor(_) => Some((Deadline::SHORT, 0)),
-        // The next restore continues from there.
+        // Safe to abort, because the next restore resumes where this one stopped.
         Command::Restore(_) => Some((Duration::from_secs(10), interrupted)),
         Command::Recover(_) => None,
         command if reads_the_past(command) => Some((Deadline::SHORT, interrupted)),
@@ -113,7 +114,7 @@ fn grace(command: &Command) -> Option<(Duration, u8)> {
     }
 }
 
-/// True if a command can show a repository as it was.
+/// True if the command supports `--as-of`.
 fn reads_the_past(command: &Command) -> bool {
     matches!(
         command,
@@ -130,7 +131,6 @@ fn reads_the_past(command: &Command) -> bool {
     )
 }
 
-/// Calls the command's file.
 fn dispatch(command: &Command, context: &Context) -> CommandResult {
     if context.global.as_of.is_some() && !reads_the_past(command) {
         return Err(Failure::usage("--as-of goes with commands that read a repository, and with recover")
@@ -186,7 +186,7 @@ fn dispatch(command: &Command, context: &Context) -> CommandResult {
 
 /// Help and version are not failures; everything else that clap refuses is a usage error.
 fn refuse(error: &clap::Error, json: bool) -> u8 {
-    // If the reader has gone, it needs no help.
+    // Nothing can be done if the output is closed.
     let _ = error.print();
     if !error.use_stderr() {
         return 0;
@@ -195,13 +195,13 @@ fn refuse(error: &clap::Error, json: bool) -> u8 {
     let message = message.lines().next().unwrap_or_default().trim_start_matches("error: ");
     let failure = Failure::usage(message);
     if json {
-        // As above.
+        // Nothing can be done if standard output is closed.
         let _ = writeln!(std::io::stdout().lock(), "{}", failure.for_scripts());
     }
     failure.exit_status()
 }
 
-/// With `--verbose`, reports retries and other work for stores behind a network.
+/// With `--verbose`, reports retries and other statistics for remote stores.
 fn tell_of_stores(context: &Context) {
     let counts = context.counters.read();
     if context.output.verbose == 0 || counts.operations == 0 {
@@ -221,7 +221,7 @@ fn tell_of_stores(context: &Context) {
     ));
 }
 
-/// Reports a panic, which is always a bug, once and from whichever thread it occurs in.
+/// The panic hook: reports a panic from any thread once, as a bug.
 fn report_panic(info: &panic::PanicHookInfo<'_>) {
     let payload = info.payload();
     let owned = payload.downcast_ref::<String>().map(String::as_str);

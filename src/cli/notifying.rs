@@ -1,4 +1,4 @@
-//! Notifications of commands: turns a result into an event for the people that the configuration names.
+//! Notifications for commands: turns a result into an event for the configured recipients.
 //!
 //! A notification never fails a command, or delays it for longer than `[notify] wait`. An event that cannot
 //! be delivered stays in the outbox, and the next command, `notify flush` or `watch` tries again.
@@ -31,9 +31,9 @@ use crate::text::format;
 pub use self::activity::Activity;
 pub use self::configured::{CliSecrets, Notifications, rules};
 
-/// Longest delay of a command by the notification that it starts.
+/// Maximum time a command waits for its start notification to be delivered.
 const START_LIMIT: Duration = Duration::from_secs(3);
-/// Longest delay of a command without events of its own, to deliver those of others.
+/// Maximum time a command with no events of its own spends delivering other commands' events.
 const OTHERS_LIMIT: Duration = Duration::from_secs(3);
 
 /// The name of this machine in events.
@@ -58,13 +58,13 @@ impl EventSender {
         Ok(has_listeners.then(|| Self { notifications, rules, host: host(context) }))
     }
 
-    /// True if a problem was reported, but not yet its end.
+    /// True if the activity has a problem that was reported and is not yet resolved.
     pub fn is_open(&self, activity: &Activity) -> Result<bool, Failure> {
         let key = activity.key(&self.host);
         Ok(self.open_keys()?.contains(&key))
     }
 
-    /// Keys of all problems whose end was not reported yet.
+    /// The keys of all unresolved problems.
     pub fn open_keys(&self) -> Result<Vec<String>, Failure> {
         let found = self.notifications.notifier()?.outbox.list()?;
         Ok(found.entries.into_iter().filter(Entry::is_open).map(|entry| entry.event.key).collect())
@@ -84,7 +84,7 @@ fn raise(context: &Context, activity: &Activity, outcome: Outcome, text: &str) -
     }
 }
 
-/// Reports a start to the monitors that want to know.
+/// Sends a start event to the monitors that subscribe to it.
 pub fn begun(context: &Context, activity: &Activity) {
     let told = raise(context, activity, Outcome::Started, "");
     match told {
@@ -107,7 +107,8 @@ pub fn reported(
     result
 }
 
-/// Reports and records a result; sends nothing if it was interrupted, waits for a person, or runs already.
+/// Records and reports a result, unless the command was interrupted by hand, is waiting, or was already
+/// running.
 pub fn ended(context: &Context, activity: &Activity, result: &CommandResult) {
     let found = &activity.found;
     let (outcome, text) = match result {
@@ -126,7 +127,7 @@ pub fn ended(context: &Context, activity: &Activity, result: &CommandResult) {
     }
 }
 
-/// Reports a failed backup with the most important fact: the time since the last good one.
+/// Reports a failed backup, leading with the time since the last successful backup.
 fn unprotected(context: &Context, activity: &Activity, text: &str) {
     let job =
         context.settings().ok().and_then(|all| activity.job.as_ref().and_then(|name| all.job.get(name)));
@@ -143,7 +144,7 @@ fn unprotected(context: &Context, activity: &Activity, text: &str) {
     tell(context, &Activity { title, ..activity.clone() }, Outcome::Failed, &text);
 }
 
-/// Records a result and its figures.
+/// Records a result and its metrics.
 pub fn note(context: &Context, activity: &Activity, outcome: Outcome, exit_status: u8, text: &str) {
     let figures = Figures {
         cpu_seconds: Some(process::cpu_seconds() - activity.began_cpu_seconds),
@@ -177,7 +178,7 @@ pub fn tell(context: &Context, activity: &Activity, outcome: Outcome, text: &str
     }
 }
 
-/// Reports that a problem is over, if it was reported; otherwise sends `notice`, if any.
+/// Resolves the activity's open problem. If there is none, sends `notice`, if given.
 pub fn resolve(context: &Context, activity: &Activity, notice: Option<&str>) {
     let raised = EventSender::open(context, activity).and_then(|sender| match (sender, notice) {
         (Some(sender), _) if sender.is_open(activity)? => {
@@ -194,7 +195,7 @@ pub fn resolve(context: &Context, activity: &Activity, notice: Option<&str>) {
 }
 
 fn is_no_news(kind: ErrorKind) -> bool {
-    // A user at a terminal knows about the interrupt; if a timer's limit ended it, that is a failure.
+    // A user at a terminal knows about the interrupt; an unattended one, such as a timeout, is a failure.
     let by_hand = kind == ErrorKind::Interrupted && terminal::stderr_is_terminal();
     by_hand || matches!(kind, ErrorKind::Busy | ErrorKind::Waiting | ErrorKind::NotNow)
 }
@@ -210,7 +211,7 @@ fn outcome_of(kind: ErrorKind) -> Outcome {
 }
 
 thread_local! {
-    /// True if this command has raised an event, so that it waits for the delivery at the end.
+    /// True if this command raised an event, and so must wait for delivery before exiting.
     static TOLD: Cell<bool> = const { Cell::new(false) };
 }
 
@@ -241,10 +242,10 @@ fn has_due(notifications: &Notifications) -> bool {
     })
 }
 
-/// An interrupt does not wait for a silent server: events stay in the outbox until a later command.
+/// Delivers pending events. An interrupt abandons a hung server, leaving them in the outbox for later.
 fn deliver(context: &Context, limit: Duration, status: u8) -> Result<Delivered, Failure> {
     let interrupt = context.interrupt_flag();
-    // An interrupted command has used up most of its time.
+    // An interrupted command has already used up most of its grace period.
     let grace = if interrupt.is_set() { Deadline::SHORT / 3 } else { Deadline::SHORT };
     let _deadline = Deadline::start(interrupt, grace, status);
     let notifications = Notifications::open(context)?;

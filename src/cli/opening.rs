@@ -42,7 +42,7 @@ pub struct TerminalPrompts;
 
 impl Prompts for TerminalPrompts {
     fn message(&self, text: &str) {
-        // If standard error cannot be written, nobody can be told.
+        // There is nowhere to report a failed write to standard error.
         let _ = writeln!(std::io::stderr().lock(), "{}", escape::lines(text));
     }
 
@@ -69,7 +69,7 @@ impl Prompts for TerminalPrompts {
     }
 }
 
-/// Asks on the terminal for everything needed to open a key.
+/// Terminal prompts for any input needed to unlock a key.
 pub fn prompts() -> Arc<dyn Prompts> {
     Arc::new(TerminalPrompts)
 }
@@ -91,7 +91,7 @@ fn was_used(paths: &LocalPaths, location: &str) -> bool {
     matches!(Known::of(&paths.state, location).pinned(), Ok(Some(_)))
 }
 
-/// A repository that is no longer there, most likely because its disk is not mounted.
+/// The error for a repository that has disappeared, most likely because its disk is not mounted.
 fn gone(location: &str) -> Failure {
     let what = format!(
         "there is no repository at {location}, where this machine has used one: is its disk mounted?"
@@ -100,7 +100,7 @@ fn gone(location: &str) -> Failure {
         .hint("mount it, or put back a copy; if it is gone for good, `lifeboat init` makes a new one")
 }
 
-/// Names the owner of a directory that only another user may open.
+/// If access was denied to another user's directory, returns an error that names the owner.
 fn another_users(url: &str, error: &StoreError) -> Option<Failure> {
     let StoreError::Denied { .. } = error else { return None };
     let path = store::directory_of(url)?;
@@ -116,7 +116,7 @@ fn another_users(url: &str, error: &StoreError) -> Option<Failure> {
 /// A repository's config, or the reason why it cannot be read.
 pub type LoadedConfig = Result<Config, ConfigError>;
 
-/// The store or the set of `choice`, with the config of the repository there.
+/// Opens the store or replica set of `choice`, and loads the repository's config.
 pub fn in_use(context: &Context, choice: &RepositoryChoice) -> Result<(Client, LoadedConfig), Failure> {
     let client = store(context, choice, false)?;
     let config = replicas::load_config(&client);
@@ -160,7 +160,7 @@ impl Credentials {
         Ok(())
     }
 
-    /// The keys in files and the passphrase; asks for one if no other source is given.
+    /// Loads the identity files and the passphrase, prompting for a passphrase if neither is given.
     pub fn of(choice: &RepositoryChoice) -> Result<Self, Failure> {
         let mut credentials = Self::of_files(choice)?;
         let asked = choice.identity_files.is_empty().then_some(PassphraseSource::Terminal);
@@ -171,12 +171,12 @@ impl Credentials {
     }
 }
 
-/// Only the passphrase of `choice`, from `source`.
+/// An identity set holding only the passphrase read from `source`.
 pub fn passphrase(source: &PassphraseSource, choice: &RepositoryChoice) -> Result<IdentitySet, Failure> {
     Ok(IdentitySet::passphrase(read_passphrase(source, choice)?))
 }
 
-/// Reads the passphrase of `choice`. A person is told first which configured keys are not there.
+/// Reads the passphrase of `choice`. A terminal prompt first lists any missing configured keys.
 pub fn read_passphrase(source: &PassphraseSource, choice: &RepositoryChoice) -> Result<SecretText, Failure> {
     let prompt = format!("Passphrase for {}: ", escape::text(&choice.url));
     if choice.lost_keys.is_empty() || *source != PassphraseSource::Terminal {
@@ -198,7 +198,7 @@ pub fn repository(context: &Context, job: Option<&JobSettings>, role: Role) -> R
     chosen(context, &context.repository(job)?, context.local_paths()?, role)
 }
 
-/// Opens the chosen repository with a key of at least `role`, which `doing` needs.
+/// Opens the chosen repository with a key of at least `role`. `doing` names the operation in errors.
 pub fn able(
     context: &Context,
     job: Option<&JobSettings>,
@@ -210,8 +210,8 @@ pub fn able(
     Ok(repository)
 }
 
-/// Opens the chosen repository to change or delete what others have stored. Refuses a key that was removed:
-/// its slot comes back with a replica that was away when it was deleted.
+/// Opens the chosen repository to change or delete what others have stored. Refuses a removed key, whose slot
+/// can reappear from a replica that was offline during the removal.
 pub fn changing(
     context: &Context,
     job: Option<&JobSettings>,
@@ -252,7 +252,7 @@ pub fn chosen(
     Ok(repository)
 }
 
-/// Opens a repository by a passphrase that the user types, and may mistype.
+/// Opens a repository with a passphrase typed at the terminal, asking again after a typo.
 fn open_by_hand(
     client: &Client,
     config: &Config,
@@ -275,7 +275,7 @@ fn open_by_hand(
     }
 }
 
-/// Opens a repository whose config was read: with an exported key if one belongs to it, else through a slot.
+/// Opens a repository given its config: with a matching exported key, or else through a key slot.
 pub fn open_with(
     client: Client,
     mut config: Config,
@@ -312,13 +312,13 @@ fn without_config(
     error: &ConfigError,
 ) -> Result<Repository, Failure> {
     let failure = match (error.kind(), context.global.as_of) {
-        // Nobody who looks back in time should be told to create a repository.
+        // With `--as-of`, do not suggest creating a repository.
         (ErrorKind::NoRepository, Some(time)) => {
             let (place, time) = (client.location(), format::rfc3339(time));
             Failure::new(ErrorKind::NoRepository, format!("there was no repository at {place} at {time} yet"))
                 .hint("name a later time; times without a zone are those of this machine")
         }
-        // Nobody either whose disk is not mounted.
+        // The repository was used before, so suggest mounting its disk rather than creating a new one.
         (ErrorKind::NoRepository, None)
             if matches!(error, ConfigError::NoRepository { .. }) && was_used(&paths, &client.location()) =>
         {
@@ -345,8 +345,9 @@ fn without_config(
     Ok(opened)
 }
 
-/// Warns if the repository has lost snapshots that this machine made. An older state may have replaced it,
-/// and `latest` may then be an older snapshot. Every command repeats the warning until it is acknowledged.
+/// Warns if the repository has lost snapshots that this machine made. The repository may have been rolled
+/// back, in which case `latest` may be an older snapshot. Every command repeats the warning until it is
+/// acknowledged.
 fn warn_of_loss(context: &Context, repository: &Repository) {
     if context.global.as_of.is_some() {
         return;

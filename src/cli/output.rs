@@ -27,7 +27,7 @@ pub struct Output {
     pub quiet: bool,
     /// The number of times that `--verbose` was given.
     pub verbose: u8,
-    /// Columns of the terminal; `None` if standard output is not one.
+    /// Terminal width in columns; `None` if standard output is not a terminal and `COLUMNS` is unset.
     pub width: Option<usize>,
     /// Colours of standard output.
     pub style: Style,
@@ -83,7 +83,7 @@ impl Output {
         })
     }
 
-    /// Writes the document with `--json`, or else the text; with `--quiet`, only the document.
+    /// Writes the document with `--json`, otherwise the text. `--quiet` suppresses only the text.
     pub fn report<T: Serialize>(&self, document: &T, text: impl FnOnce() -> String) -> CommandResult {
         match () {
             () if self.json => self.document(document),
@@ -92,8 +92,8 @@ impl Output {
         }
     }
 
-    /// Lets `write` write to standard output, buffered, and flushes it. If the reader has gone, like `head`
-    /// after ten lines, the command continues, and its exit status says how it ended.
+    /// Runs `write` on buffered standard output, then flushes. A closed pipe, as with `head`, is ignored: the
+    /// command continues and exits with its usual status.
     pub fn write(&self, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> CommandResult {
         let mut out = BufWriter::with_capacity(64 << 10, io::stdout().lock());
         match write(&mut out).and_then(|()| out.flush()) {
@@ -104,7 +104,7 @@ impl Output {
 
     /// Reports a failure after which the command continues.
     pub fn failure(&self, failure: &Failure) {
-        // If neither can be written, only the exit status is left.
+        // If neither stream can be written, the exit status still reports the failure.
         let _ = io::stderr().lock().write_all(failure.for_people().as_bytes());
         if self.json {
             let _ = writeln!(io::stdout().lock(), "{}", failure.for_scripts());
@@ -113,25 +113,25 @@ impl Output {
 
     /// Prints a warning, even with `--quiet`.
     pub fn warn(&self, text: &str) {
-        // If standard error cannot be written, nobody can be told.
+        // There is nowhere to report a failed write to standard error.
         let _ = writeln!(io::stderr().lock(), "lifeboat: {}", self.error_style.yellow(text));
     }
 
-    /// Prints a warning of something wrong; `text` is escaped here.
+    /// Like `warn`, but escapes `text` and prefixes it with "warning: ".
     pub fn warning(&self, text: &str) {
         self.warn(&escape::text(&format!("warning: {text}")));
     }
 
-    /// Prints a remark beside the result, unless `--quiet` was given.
+    /// Prints a note to standard error, unless `--quiet` was given.
     pub fn note(&self, text: &str) {
         if !self.quiet {
-            // If standard error cannot be written, nobody can be told.
+            // There is nowhere to report a failed write to standard error.
             let _ = writeln!(io::stderr().lock(), "{text}");
         }
     }
 }
 
-/// Prints each warning only once, and only the first one about each of this machine's own directories.
+/// Deduplicates warnings. An unusable cache or state directory is reported only once, whatever the cause.
 #[derive(Debug)]
 pub struct Once {
     output: Output,

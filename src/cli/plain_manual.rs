@@ -22,7 +22,7 @@ struct Text {
     /// Words of the current paragraph.
     words: Vec<String>,
     indent: usize,
-    /// True while lines are kept as they are.
+    /// True while lines are copied without wrapping.
     is_verbatim: bool,
     /// True if the next line is the tag of a paragraph.
     is_tag: bool,

@@ -26,7 +26,7 @@ const TEMPLATE: &str = "{line}";
 const TICK: Duration = Duration::from_millis(100);
 /// The period over which the rate is measured.
 const RATE_WINDOW: Duration = Duration::from_secs(10);
-/// Most warnings kept for the final document; all are counted.
+/// Maximum number of warnings kept for the final document; the rest are only counted.
 const WARNINGS_KEPT: usize = 1000;
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -49,7 +49,7 @@ pub struct Progress {
 
 #[derive(Clone, Debug, Default)]
 pub struct Warnings {
-    /// The first thousand.
+    /// The first `WARNINGS_KEPT` warnings.
     pub kept: Vec<String>,
     pub count: u64,
 }
@@ -62,7 +62,7 @@ struct State {
     words: Mutex<Words>,
 }
 
-/// Texts that change seldom, or are only read when drawing.
+/// State that rarely changes, or is read only when drawing.
 #[derive(Debug, Default)]
 struct Words {
     stage: String,
@@ -91,7 +91,7 @@ impl Progress {
 
     /// Writes a line above the progress line.
     fn say(&self, line: &str) {
-        // If standard error cannot be written, nobody can be told.
+        // If standard error cannot be written, there is nowhere to report the failure.
         let write = || drop(writeln!(std::io::stderr().lock(), "{line}"));
         match &self.bar {
             Some(bar) => bar.suspend(write),
@@ -124,7 +124,7 @@ impl Monitor for Progress {
                 self.state.bytes.fetch_add(bytes, Ordering::Relaxed);
             }
             Event::Current(name) => {
-                // If the lock is taken, another file's name is shown.
+                // If the lock is busy, skip the update: any recent file name will do.
                 if self.bar.is_some()
                     && let Ok(mut words) = self.state.words.try_lock()
                 {
@@ -148,13 +148,13 @@ impl Monitor for Progress {
     }
 }
 
-/// The width of a terminal; `None` for a file or a pipe. One that does not say gets 80 columns.
+/// The terminal's width in columns, or 80 if unknown; `None` for a file or a pipe.
 pub fn width(is_terminal: bool, columns: Option<usize>) -> Option<usize> {
-    // Nothing useful fits into fewer than 20.
+    // Nothing useful fits in fewer than 20 columns.
     is_terminal.then(|| columns.filter(|columns| *columns > 0).unwrap_or(80).max(20))
 }
 
-/// The state left by a panicking thread is still good enough to be shown.
+/// Ignores poisoning: the state left by a panicking thread is still good enough to display.
 fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
@@ -163,7 +163,7 @@ fn start_bar(state: Arc<State>) -> ProgressBar {
     let begin = Instant::now();
     let line = move |_: &indicatif::ProgressState, out: &mut dyn std::fmt::Write| {
         let width = width(true, terminal::width_columns()).unwrap_or(80);
-        // If drawing fails, there is nobody to tell.
+        // If drawing fails, there is nowhere to report it.
         let _ = out.write_str(&state.line(begin.elapsed(), width));
     };
     let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(10));

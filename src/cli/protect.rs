@@ -17,7 +17,7 @@ use crate::sys::mounts::Mounts;
 use crate::system::freeze::{FreezeError, FreezeSpec, Frozen, freeze};
 use crate::system::volume::{self, Made, Method, System, VolumeError};
 
-/// Longest time that anything stays frozen by default.
+/// Default time limit for a freeze.
 const DEADLINE: Duration = Duration::from_secs(60);
 const LVM_SIZE: &str = "10%ORIGIN";
 
@@ -27,7 +27,7 @@ pub struct Runners {
     remover: System,
 }
 
-/// Existing snapshots, with the lock that keeps another run of the job from removing them.
+/// A job's volume snapshots, with the lock that stops another run from removing them.
 pub struct Protection<'r> {
     made: Option<Made<'r>>,
     _lock: Option<Lock>,
@@ -41,7 +41,8 @@ impl Runners {
     }
 }
 
-/// Freezes or snapshots the sources of `resolved`, as configured for the job `name`, until it is dropped.
+/// Freezes or snapshots the sources of `resolved`, as configured for the job `name`. Snapshots last until the
+/// `Protection` is dropped.
 pub fn begin<'r>(
     context: &Context,
     (name, job): (&str, &JobSettings),
@@ -77,7 +78,7 @@ pub fn begin<'r>(
     let planned = planned.map_err(failed)?;
     let frozen = spec.map(|spec| freeze(&spec, interrupt)).transpose().map_err(|error| freezing(&error))?;
     let made = volume::make(&planned, &record, &runners.maker, &runners.remover);
-    // Thawed before anything else, even if no snapshot could be made.
+    // Thaw first, even if the snapshot failed.
     let thawed = frozen.map(Frozen::thaw).transpose().map_err(|error| freezing(&error))?;
     let made = made.map_err(failed)?;
     if thawed.is_some_and(|thawed| !thawed.in_time) {
@@ -93,7 +94,7 @@ pub fn begin<'r>(
 }
 
 impl Protection<'_> {
-    /// Ends the protection. After a failure, which is only reported, the next run removes the remains.
+    /// Removes the volume snapshots. A failure is only a warning, because the next run cleans up.
     pub fn end(self, context: &Context) {
         if let Some(Err(error)) = self.made.map(Made::remove) {
             let failure = Failure::of(ErrorKind::Failed, &error);

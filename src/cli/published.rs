@@ -1,6 +1,7 @@
 //! The files that must survive the loss of the site: the configuration, and the runbooks and plans beside it.
 //!
-//! The repository has them, like published runbooks, and no secrets: these are only referred to.
+//! They are stored in the repository in the same way as published runbooks. They contain no secrets, only
+//! references to secrets.
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -22,14 +23,14 @@ use crate::sys::file::{atomic_write, read_bounded};
 /// The published name of a host's configuration, whatever the file is called.
 pub const CONFIGURATION: &str = "lifeboat.toml";
 pub const RUNBOOKS: &str = "runbooks";
-/// Every plan file contains this text; even one with mistakes is worth publishing.
+/// Identifies plan files without parsing them, because even an invalid plan is worth publishing.
 const PLAN_SCHEMA: &str = "lifeboat.plan-file/";
-/// Longest record of the last publication.
+/// Maximum size of the local record of the last publication.
 const NOTE_MAX_BYTES: u64 = 4096;
 
 pub struct SiteFiles {
     pub host: String,
-    /// Texts by their names in the repository: runbooks belong to all hosts, other files to this one.
+    /// File contents by published name. Runbooks are shared by all hosts; other files are per host.
     pub texts: BTreeMap<String, String>,
     /// Files that cannot be used, with the reason.
     pub left_out: Vec<String>,
@@ -77,7 +78,7 @@ impl SiteFiles {
         Ok(Self { host, texts, left_out })
     }
 
-    /// Publishes the files that `repository` lacks, or has in another version.
+    /// Publishes the files that are missing from `repository` or have changed.
     pub fn publish(&self, repository: &Repository) -> Result<Vec<Row>, Failure> {
         let keyring = repository.keyring();
         let signer = if keyring.host() == ANY_HOST { &self.host } else { keyring.host() };

@@ -1,6 +1,6 @@
-//! A repository on several stores, as the command line opens and reports it.
+//! Opens a replicated repository, and reports on the state of its replicas.
 //!
-//! A replica that is silent, or has no repository or another one, is left out, with a warning.
+//! A replica that is unresponsive, empty or holds a different repository is skipped with a warning.
 
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -28,7 +28,7 @@ use crate::store::replicas::{Filling, Opened, ReplicatedStore, Set, SetError};
 use crate::sys::file::create_private_dir;
 use crate::text::format;
 
-/// Longest wait at the end of a command for work in the background.
+/// How long to wait for background work at the end of a command.
 const SETTLE_LIMIT: Duration = Duration::from_secs(10);
 /// How long to retry a replica that has not answered yet.
 const FIRST_ANSWER_LIMIT: Duration = Duration::from_secs(1);
@@ -37,7 +37,7 @@ const COMMIT_GRACE: Duration = Duration::from_secs(2);
 /// How long a backup may spend on writes that replicas have missed.
 const DRAIN_LIMIT: Duration = Duration::from_secs(300);
 
-/// The set of a repository's replicas; `create` creates missing ones.
+/// Opens a repository's replica set. With `create`, missing replicas are created.
 pub fn open(context: &Context, choice: &RepositoryChoice, create: bool) -> Result<Client, Failure> {
     let client = open_all(context, choice, &|_| create)?;
     if !create {
@@ -46,7 +46,8 @@ pub fn open(context: &Context, choice: &RepositoryChoice, create: bool) -> Resul
     Ok(client)
 }
 
-/// Leaves out replicas that are silent or have another repository; those named in `welcome` may be empty.
+/// Excludes replicas that do not respond or do not hold this repository. Replicas named in `welcome` may be
+/// empty.
 pub fn meet(client: &Client, welcome: &[String]) {
     let Ok(key) = Key::new(CONFIG_KEY) else { return };
     let identity = |body: &Bytes| Some(Config::decode(body, CONFIG_KEY).ok()?.public.id.to_string());
@@ -54,7 +55,7 @@ pub fn meet(client: &Client, welcome: &[String]) {
     client.with_replicas(|set| set.meet(&token, welcome));
 }
 
-/// The set of all replicas, whatever they contain; those named in `create` are created.
+/// Opens all replicas without checking their contents; `create` selects which ones to create.
 pub fn open_all(
     context: &Context,
     choice: &RepositoryChoice,
@@ -62,7 +63,7 @@ pub fn open_all(
 ) -> Result<Client, Failure> {
     let mut first_error: Option<StoreError> = None;
     let mut opened = Vec::new();
-    // The others can answer instead, so a replica that has never answered is not retried for long.
+    // Give up quickly on a replica that has never responded, because the others can stand in for it.
     let mut quick = choice.clone();
     quick.tuning.first_answer_limit = FIRST_ANSWER_LIMIT;
     for spec in &choice.replicas {
@@ -89,7 +90,7 @@ pub fn open_all(
         };
         Failure::of(kind, &error)
     };
-    // Past states have no queues.
+    // `--as-of` only reads a past state, so it needs no write queues.
     let queues = match choice.as_of {
         Some(_) => None,
         None => queue_dir(context, choice)?,
@@ -159,7 +160,7 @@ pub fn finish(client: &Client, interrupt: &Interrupt) -> Option<SetState> {
     Some(set.state())
 }
 
-/// Tells people what is wrong with replicas, one line each, and returns the remarks of the run.
+/// Prints one warning per replica problem, and returns the notes collected during the run.
 pub fn warn(context: &Context, client: &Client, state: Option<&SetState>) -> Vec<String> {
     let Some(replicas) = client.store().replicas() else { return Vec::new() };
     let notes = replicas.set().take_notes();
@@ -183,7 +184,7 @@ pub fn warn(context: &Context, client: &Client, state: Option<&SetState>) -> Vec
     notes
 }
 
-/// Tells people which replicas cannot be reached, one line each, and whether something may be missing.
+/// Warns about each unreachable replica, and says whether snapshots may be missing.
 pub fn warn_of_gaps(context: &Context, client: &Client) {
     let Some(replicas) = client.store().replicas() else { return };
     let gap = if replicas.set().is_incomplete() { "; newer snapshots may be missing" } else { "" };
@@ -198,7 +199,6 @@ pub fn warn_of_gaps(context: &Context, client: &Client) {
     }
 }
 
-/// The replicas that cannot be reached.
 pub fn unreachable(client: &Client) -> Vec<ReplicaState> {
     let state = client.store().replicas().map(|replicas| replicas.set().state());
     let replicas = state.map(|state| state.replicas).unwrap_or_default();
@@ -222,11 +222,11 @@ pub struct WithReplicas<'a, T> {
     pub replicas: Option<&'a SetState>,
 }
 
-/// Ends a command that has changed the repository: names the replicas that may have missed it.
+/// Ends a command that changed the repository, warning about replicas that may have missed writes.
 pub fn ended(context: &Context, client: &Client) -> Outcome {
     let state = client.store().replicas().map(|replicas| replicas.set().state());
     warn(context, client, state.as_ref());
-    // Unlike a backup, it does not bring replicas up to date that were behind before.
+    // Unlike a backup, such a command does not catch up replicas that were already behind.
     let has_missed =
         |replica: &ReplicaState| !replica.is_reachable || replica.missed_objects > 0 && replica.state != "ok";
     match state {

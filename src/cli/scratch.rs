@@ -1,4 +1,4 @@
-//! A temporary directory of a command, removed with everything in it at the end.
+//! A command's temporary directory, removed with its contents on drop.
 
 use std::fs::{self, DirBuilder};
 use std::os::unix::fs::DirBuilderExt as _;
@@ -13,7 +13,7 @@ use crate::text::escape;
 
 pub struct Scratch {
     pub path: PathBuf,
-    /// Do not remove it.
+    /// Keep the directory on drop.
     pub keep: bool,
 }
 

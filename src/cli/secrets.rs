@@ -1,7 +1,8 @@
-//! Sources of passphrases: a file, a variable, a descriptor, a command, or a person.
+//! Passphrase sources: a file, a variable, a file descriptor, a command, or a terminal prompt.
 //!
-//! Never an argument, which every user of the machine can see. The passphrase is the first line, without its
-//! line end and without the byte order mark that Windows editors add. An empty one is an error.
+//! A passphrase is never accepted as an argument, because every user of the machine could see it. Only the
+//! first line is used, without its line ending or the byte order mark that Windows editors add. An empty
+//! passphrase is an error.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -20,12 +21,12 @@ use crate::sys::terminal;
 use crate::text::escape;
 
 const MAX_BYTES: usize = 4096;
-/// How often a passphrase may be mistyped.
+/// Number of attempts allowed at a passphrase prompt.
 pub const TRIES: usize = 3;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum PassphraseSource {
-    /// The text itself, from a variable.
+    /// The passphrase itself, from an environment variable.
     Text(SecretText),
     /// A file's first line.
     File(PathBuf),
@@ -81,18 +82,17 @@ impl PassphraseSource {
             .or_else(|| text("LIFEBOAT_PASSPHRASE_COMMAND").map(Self::Command))
     }
 
-    /// The source given by the configuration.
     pub fn of_settings(repository: &RepositorySettings) -> Option<Self> {
         let file = repository.passphrase_file.clone().map(Self::File);
         file.or_else(|| repository.passphrase_command.clone().map(Self::Command))
     }
 
-    /// Reads it; `prompt` is shown to a person.
+    /// Reads the passphrase; `prompt` is shown if the source is the terminal.
     pub fn read(&self, prompt: &str) -> Result<SecretText, Failure> {
         self.read_as("passphrase", prompt)
     }
 
-    /// Reads another secret in the same way; messages call it `kind`, such as `password`.
+    /// Like `read`, for any secret; `kind` names the secret in messages, such as `password`.
     pub fn read_as(&self, kind: &str, prompt: &str) -> Result<SecretText, Failure> {
         match self {
             Self::Text(passphrase) => first_line(passphrase.expose().as_bytes(), "LIFEBOAT_PASSPHRASE"),
@@ -104,7 +104,7 @@ impl PassphraseSource {
     }
 }
 
-/// Asks for a new passphrase until it was typed twice the same way, up to [`TRIES`] times.
+/// Prompts twice for a new passphrase, allowing [`TRIES`] attempts for the two entries to match.
 pub fn ask_new(prompt: &str) -> Result<SecretText, Failure> {
     let mut prompt = prompt.to_owned();
     for _ in 0..TRIES {
@@ -117,7 +117,7 @@ pub fn ask_new(prompt: &str) -> Result<SecretText, Failure> {
     Err(Failure::new(ErrorKind::Key, "the two passphrases are not the same"))
 }
 
-/// The first line of a file, which messages call the `kind` file.
+/// Reads a secret from the first line of a file; `kind` names the secret in messages.
 pub fn read_file(path: &Path, kind: &str) -> Result<SecretText, Failure> {
     let what = || format!("the {kind} file {}", escape::path(path));
     let file = UntilSignal::open(path)
@@ -139,7 +139,7 @@ fn read_command(command: &str, kind: &str) -> Result<SecretText, Failure> {
     let output = UntilSignal::new(output).map_err(|error| fail(format!("cannot be read: {error}")))?;
     let line = first_line(output, &format!("the output of the {kind} command"));
     if line.as_ref().is_err_and(|failure| failure.kind() == ErrorKind::Interrupted) {
-        // It may have ended already.
+        // The child may have exited already.
         let _ = child.kill();
     }
     let status = child.wait().map_err(|error| fail(format!("cannot be waited for: {error}")))?;

@@ -31,13 +31,13 @@ use crate::text::escape;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StateName {
     Snapshot(SnapshotName),
-    /// A file, or a directory that contains one.
+    /// A state file, or a directory that contains one.
     File(PathBuf),
     /// The current state of the system below this directory.
     Live(PathBuf),
 }
 
-/// `live`, `live:DIR`, a snapshot, or a path, which has a slash or ends with `.json`.
+/// Parses `live`, `live:DIR`, a snapshot or a path. A path must contain a slash or end in `.json`.
 pub fn parse_state(text: OsString) -> Result<StateName, String> {
     let Some(word) = text.to_str() else { return Ok(StateName::File(text.into())) };
     match word.strip_prefix("live") {
@@ -58,7 +58,7 @@ pub fn parse_state(text: OsString) -> Result<StateName, String> {
     }
 }
 
-/// Reads or captures the state, and returns its description: `snapshot 1f3a9c7e of web1`.
+/// Reads or captures the state, and returns it with a label such as `snapshot 1f3a9c7e of web1`.
 pub fn load(
     name: &StateName,
     filter: &FilterArgs,
@@ -96,7 +96,7 @@ pub fn live(
     }
 }
 
-/// Reads a document, also from a directory of `system capture`.
+/// Reads a state file; `path` may also be a directory written by `system capture`.
 fn of_file(path: &Path) -> Result<SystemState, Failure> {
     let inside = path.join(FILE_NAME);
     let path = if path.is_dir() { inside.as_path() } else { path };
@@ -150,7 +150,7 @@ pub fn read(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<SystemState, F
     SystemState::from_json(&bytes.bytes, &format!("{id}:{place}")).map_err(Failure::from)
 }
 
-/// Accepts a limited number of bytes.
+/// An in-memory writer with a size limit.
 struct Bounded {
     bytes: Vec<u8>,
     left: usize,

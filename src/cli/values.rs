@@ -17,10 +17,10 @@ use crate::repo::choose::name::SnapshotName;
 use crate::sys::clock::SystemClock;
 use crate::text::zone::Zone;
 
-/// The words for a type's values on the command line, each with its help.
+/// The values that an option accepts, as (word, value, help text).
 pub type Words<T> = [(&'static str, T, &'static str)];
 
-/// Accepts one of these words.
+/// A parser that accepts only `words`.
 pub fn one_of<T: Copy + Send + Sync + 'static>(words: &'static Words<T>) -> impl TypedValueParser<Value = T> {
     let possible = words.iter().map(|(word, _, help)| PossibleValue::new(*word).help(*help));
     PossibleValuesParser::new(possible).try_map(|given| {
@@ -39,7 +39,7 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
     duration::parse(text)
 }
 
-/// A time; if only a day or a minute is given, its beginning.
+/// Parses a time. A day or a minute stands for its first instant.
 pub fn parse_time(text: &str) -> Result<Timestamp, String> {
     moment::parse(text, SystemClock.now()).map(|moment| moment.first)
 }
@@ -122,7 +122,7 @@ pub fn parse_snapshot(text: &str) -> Result<SnapshotName, String> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotPath {
     pub snapshot: SnapshotName,
-    /// The path in it, with any bytes; `None` for the whole snapshot.
+    /// The path in the snapshot, not necessarily UTF-8; `None` for the whole snapshot.
     pub path: Option<PathBuf>,
 }
 
@@ -148,7 +148,7 @@ pub fn parse_snapshot_path(text: OsString) -> Result<SnapshotPath, String> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DiffSide {
     Snapshot(SnapshotPath),
-    /// The current tree: below a directory, or at the original place of the other side.
+    /// The live files below the given directory, or else at the other side's original path.
     Live(Option<PathBuf>),
 }
 

@@ -1,4 +1,4 @@
-//! `restore --warm-up`: shows packs in cold storage, and warms them up with consent.
+//! `restore --warm-up`: lists packs in cold storage, and warms them up if the user asks.
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -74,7 +74,7 @@ pub struct ColdArgs {
 }
 
 impl ColdArgs {
-    /// Calls `work` with the options for warming up packs, or `None` if they do not allow it.
+    /// Calls `work` with the warm-up options, or with `None` if `--warm-up` was not given.
     pub fn warming<T>(
         &self,
         choice: &RepositoryChoice,
@@ -130,7 +130,7 @@ fn summary(counts: &ColdCounts) -> String {
         let wait = counts.expected_wait(speed).map_or("not offered".into(), within);
         format!("{} {wait}", speed.as_str())
     });
-    // As above.
+    // Writing to a string cannot fail.
     let _ = write!(text, "; expected wait: {}", waits.join(", "));
     text
 }
@@ -153,7 +153,7 @@ pub fn run(
     plan: &mut RestorePlan,
     (monitor, interrupt): (&dyn Monitor, &Interrupt),
 ) -> Result<Option<Outcome>, Failure> {
-    // Without consent, the execution itself refuses.
+    // Without `--warm-up`, the restore itself fails later if any pack is cold.
     let Some(speed) = args.warm_up else { return Ok(None) };
     let choice = context.repository(None)?;
     let has_script = args.warm_up_command.is_some() || choice.warm_up_command.is_some();

@@ -1,7 +1,8 @@
 //! Compares restored files with their snapshot: type, contents, permissions, owner, time and attributes.
 //!
-//! One thread walks both trees, others read the files. Contents are compared by chunk ids, as `diff` does, so
-//! the repository's data is not fetched a second time. Additional files may be of other parts of a plan.
+//! One thread walks both trees while others read the files. Contents are compared by chunk ids, as `diff`
+//! does, so the repository's data is not fetched a second time. Extra files are ignored, because they may
+//! belong to other parts of a plan.
 
 use std::path::PathBuf;
 use std::thread;
@@ -25,15 +26,15 @@ use crate::restore::options::Sample;
 use crate::restore::owners::Resolver;
 use crate::sys::dir::DirHandle;
 
-/// Files waiting to be read; each holds its directory open.
+/// Maximum files waiting to be read; each keeps its directory open.
 const QUEUE: usize = 128;
-/// Differences listed by name; the others are only counted.
+/// Maximum differences listed by name; the rest are only counted.
 const NAMED_MAX: usize = 1000;
 
-/// Restored files, and their location.
+/// A set of restored files to compare.
 pub struct Part<'a> {
     pub snapshot: &'a Snapshot,
-    /// The directory of the snapshot whose contents are at `root`; none if all is at its original path.
+    /// The snapshot directory that was restored to `root`; `None` if files kept their full paths.
     pub from: Option<&'a str>,
     /// The paths of the snapshot that were restored; everything if empty.
     pub paths: &'a [String],
@@ -45,14 +46,14 @@ pub struct Part<'a> {
     pub is_root: bool,
     /// False if device nodes were left out, because the target refuses them.
     pub has_devices: bool,
-    /// Tells who should own each file here.
+    /// Resolves each file's expected owner on this machine.
     pub owners: Resolver,
 }
 
 /// Entries that differ from what was expected.
 #[derive(Clone, Debug, Default)]
 pub struct Differences {
-    /// The first thousand, each by its path in the snapshot, with the reason.
+    /// The first `NAMED_MAX` differences, as (path in the snapshot, reason).
     pub named: Vec<(String, String)>,
     pub count: u64,
 }
@@ -78,7 +79,7 @@ pub struct Compared {
     /// Regular files whose contents were read.
     pub files: u64,
     pub bytes: u64,
-    /// All entries, files among them.
+    /// All entries, including files.
     pub entries: u64,
     /// Files that do not belong to the sample.
     pub unsampled: u64,
@@ -97,7 +98,7 @@ struct Task {
     entry: Entry,
 }
 
-/// Compares `part` with its snapshot, with as many threads as `reading` has.
+/// Compares `part` with its snapshot, using `reading.threads` threads.
 pub fn compare(reading: &Reading<'_>, part: &Part<'_>) -> Result<Compared, BrowseError> {
     let (sender, receiver) = bounded::<Task>(QUEUE);
     thread::scope(|scope| {
@@ -128,7 +129,7 @@ pub fn compare(reading: &Reading<'_>, part: &Part<'_>) -> Result<Compared, Brows
     })
 }
 
-/// Compares files until there are no more. After an interrupt, the remaining tasks are only discarded.
+/// Compares queued files until the channel closes. After an interrupt, only drains the queue.
 fn read_files(reading: &Reading<'_>, tasks: &Receiver<Task>) -> Result<Compared, BrowseError> {
     let mut compared = Compared::default();
     for Task { dir, path, entry } in tasks {
@@ -162,7 +163,7 @@ struct Walk<'a> {
     part: &'a Part<'a>,
     exclude: Patterns,
     sender: Sender<Task>,
-    /// Length of the path that became the root, which samples ignore.
+    /// Length of the path prefix that maps to the restore root. Sampling ignores this prefix.
     above: usize,
     compared: Compared,
 }
@@ -210,7 +211,7 @@ impl Walk<'_> {
         })
     }
 
-    /// Compares the contents of a directory; returns the directories in it.
+    /// Compares the contents of a directory; returns its subdirectories.
     fn directory(&mut self, Open { path, tree, above, name }: Open) -> Result<Vec<Open>, BrowseError> {
         self.reading.check()?;
         let live = match name.map_or(Ok(above.clone()), |name| above.open_child(&name)) {
@@ -266,7 +267,7 @@ impl Walk<'_> {
                 && matches!(entry.kind, EntryKind::Dir | EntryKind::File)
                 && found.is_ok_and(|found| found.mode & needed != needed)
             {
-                // Its mode was compared already. If this fails, so does the reading.
+                // Make the entry readable, now that its mode is compared. A failure shows up when it is read.
                 let _ = live.set_mode_of_child(&entry.name, entry.mode | needed);
             }
             let above = live.clone();
@@ -302,7 +303,7 @@ impl Walk<'_> {
         is_out
     }
 
-    /// Differences in metadata, and in the target of a link; files are read elsewhere.
+    /// Compares metadata and link targets. File contents are compared by `read_files`.
     fn faults(&self, wanted: &Entry, found: &Entry) -> Vec<&'static str> {
         if wanted.kind != found.kind {
             return vec!["it has another type"];

@@ -1,4 +1,5 @@
-//! Whether a drill is still valid: it expires with time, and with changes of job, program or machine.
+//! Decides when a new drill is due. A drill expires with age, or when the job, the program or the operating
+//! system changes.
 
 use std::time::Duration;
 

@@ -23,7 +23,7 @@ use crate::store::key::Key;
 
 pub const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";
 const PREDICATE_TYPE: &str = "https://in-toto.io/attestation/test-result/v0.1";
-/// The kind under which the repository stores drills.
+/// The evidence category under which the repository stores drills.
 const KIND: &str = "drills";
 /// The DER bytes before the 32 bytes of an Ed25519 public key (RFC 8410).
 const KEY_PREFIX: [u8; 12] = [0x30, 0x2a, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x03, 0x21, 0x00];
@@ -59,10 +59,10 @@ struct Predicate {
     signer: Signer,
 }
 
-/// Everything that readers without the repository need for verification.
+/// Everything needed to verify the signature without access to the repository.
 #[derive(Serialize, Deserialize)]
 struct Signer {
-    /// The public key in the format of OpenSSL.
+    /// The public key in PEM format, for OpenSSL.
     public_key: String,
     certificate: SignedCertificate,
     /// The public part of the repository's `config`, from which its fingerprint is computed.
@@ -130,7 +130,7 @@ fn pem(key: &PublicKey) -> String {
     format!("-----BEGIN PUBLIC KEY-----\n{}\n-----END PUBLIC KEY-----\n", BASE64.encode(der))
 }
 
-/// Reads the file `name`, and verifies its signature and the certificate of the key that made it.
+/// Parses an evidence file, and verifies its signature and the signer's certificate.
 pub fn read(bytes: &[u8], name: &str) -> Result<Read, DrillError> {
     let forged = |why: &str| DrillError::Forged { name: name.to_owned(), why: why.to_owned() };
     let envelope: Envelope =

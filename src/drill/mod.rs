@@ -1,9 +1,10 @@
-//! Floor 8: drills: restores a snapshot in a sandbox, compares, measures, removes it, and signs the result.
+//! Floor 8: a drill restores a snapshot in a sandbox, verifies and times the restore, cleans up, and signs
+//! the result.
 //!
-//! A drill is a generated restore plan: `prepare` builds it and `rehearse` runs it by means of `plan`, so a
-//! drill tests the engine that a disaster will need. `compare` checks the restored files, `record` is the
-//! result as data, `evidence` signs it so that public tools can verify it, `report` writes it for people.
-//! `scratch` removes everything, also after a run that was killed.
+//! A drill is a generated restore plan: `prepare` builds it and `rehearse` runs it through `plan`, so a drill
+//! tests the code that a real recovery uses. `compare` checks the restored files. `record` holds the result,
+//! which `evidence` signs in a format that public tools can verify and `report` renders as text. `scratch`
+//! cleans up, even after a run that was killed.
 
 pub mod compare;
 pub mod due;

@@ -21,12 +21,12 @@ use crate::repo::snapshot::Snapshot;
 use crate::restore::options::Sample;
 use crate::sys::process;
 
-/// The component that restores files, and the prefix of those that load a database.
+/// Component names: `FILES` restores files; `DATABASE` prefixes components that load a database.
 pub const FILES: &str = "files";
 pub const DATABASE: &str = "database-";
-/// Where a snapshot stores attachments, which are no files of the machine.
+/// Where a snapshot stores attachments, as opposed to the machine's own files.
 const ATTACHMENTS: &str = "/.lifeboat/";
-/// The least number of files in a sample, so that it says something about a small snapshot too.
+/// Minimum files in a sample, so that sampling a small snapshot is still meaningful.
 const SAMPLE_MIN_FILES: u64 = 100;
 
 pub struct Context<'a> {
@@ -65,12 +65,12 @@ impl Context<'_> {
 /// A rehearsal that is ready to start.
 pub struct Prepared {
     pub rehearsal: Rehearsal,
-    /// None if no part of it can be restored here.
+    /// `None` if nothing can be restored on this machine.
     pub plan: Option<Plan>,
 }
 
 impl Prepared {
-    /// The most bytes that it needs; fails if there is not enough free space.
+    /// Checks that there is enough free space, and returns the largest requirement in bytes.
     pub fn expect_room(&self) -> Result<u64, DrillError> {
         let mut most = 0;
         for space in self.plan.iter().flat_map(|plan| &plan.forecast.space) {
@@ -139,7 +139,7 @@ fn leave_out(rehearsal: &mut Rehearsal, dump: &str, why: &str) {
     rehearsal.find(Verdict::Partial, &check, dump, why);
 }
 
-/// Prepares a plan file that somebody has written, whose text is `source`.
+/// Prepares the rehearsal of a user-written plan file; `source` is its text.
 pub fn of_plan(
     context: &Context<'_>,
     mut file: PlanFile,
@@ -162,7 +162,7 @@ pub fn of_plan(
     Ok(Prepared { rehearsal, plan: Some(plan) })
 }
 
-/// `HOST/JOB`; a backup without a job has a substitute.
+/// `HOST/JOB`, or the series name for a backup without a job.
 pub fn name_of(snapshot: &Snapshot) -> String {
     match &snapshot.job {
         Some(job) => format!("{}/{job}", host_of(snapshot)),
@@ -170,7 +170,7 @@ pub fn name_of(snapshot: &Snapshot) -> String {
     }
 }
 
-/// Whether `name` selects the job of `snapshot`: by its own name, its host or its machine.
+/// Whether `name` matches the snapshot's job, host, machine or `HOST/JOB`.
 pub fn is_meant(name: &str, snapshot: &Snapshot) -> bool {
     snapshot.host == name
         || host_of(snapshot) == name
@@ -219,12 +219,13 @@ pub fn components(snapshot: &Snapshot, suffix: &str) -> String {
     components
 }
 
-/// A plan file that restores all of `snapshot`, none if empty; and a hash that equal plans share.
+/// Returns a plan file that restores all of `snapshot` (`None` if there is nothing to restore), and a hash
+/// for detecting changes to the plan.
 pub fn plan_text(snapshot: &Snapshot) -> (Option<String>, String) {
     let components = components(snapshot, "");
     let versions = snapshot.attachments.iter().filter_map(|one| one.version.as_deref());
     let basis = hash(&versions.fold(components.clone(), |text, version| text + version));
-    // `built` replaces this by the real root.
+    // `built` replaces this placeholder with the real root.
     let target = "[target]\nkind = \"sandbox\"\nroot = \"/drill\"\n";
     let head = format!(
         "schema = \"lifeboat.plan-file/1\"\nname = \"drill\"\nsnapshot = \"{}\"\n{target}",
@@ -233,7 +234,7 @@ pub fn plan_text(snapshot: &Snapshot) -> (Option<String>, String) {
     ((!components.is_empty()).then(|| head + &components), basis)
 }
 
-/// The drill's sample, with a larger share of a small snapshot.
+/// The drill's sample, enlarged for a small snapshot to about `SAMPLE_MIN_FILES` files.
 fn sample(context: &Context<'_>, snapshot: &Snapshot) -> Option<Sample> {
     let counts = &snapshot.statistics;
     let files = counts.files_new + counts.files_changed + counts.files_unmodified;

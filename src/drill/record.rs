@@ -9,7 +9,7 @@ use crate::base::time::Timestamp;
 pub const SCHEMA: &str = "lifeboat.drill/1";
 /// The start of a list of excluded patterns in [`Rehearsal::not_compared`].
 pub const MATCHES: &str = "what matches ";
-/// Days within which damage, and any other finding, should be resolved.
+/// Days allowed to resolve a finding: (damage, anything else).
 const DUE_DAYS: (i64, i64) = (7, 30);
 
 /// One run of `lifeboat drill`.
@@ -25,7 +25,7 @@ pub struct Drill {
     /// The result in one sentence.
     #[serde(default)]
     pub summary: String,
-    /// The machine that it ran on, and its operating system.
+    /// The machine that ran the drill.
     pub host: String,
     pub system: String,
     /// The version of lifeboat.
@@ -39,7 +39,7 @@ pub struct Drill {
     /// The simulated circumstances, such as a lost replica; empty for an ordinary restore.
     pub scenario: Vec<String>,
     pub rehearsals: Vec<Rehearsal>,
-    /// The cleanup: what is gone for certain, and what remained.
+    /// Resources confirmed as removed by the cleanup; `left` lists those that remain.
     pub removed: Vec<String>,
     pub left: Vec<String>,
 }
@@ -51,9 +51,9 @@ pub struct Rehearsal {
     pub name: String,
     pub job: Option<String>,
     pub snapshots: Vec<Tested>,
-    /// Where it was restored.
+    /// Where the data was restored.
     pub target: String,
-    /// True if only some of the files were restored: its time says nothing about a complete recovery.
+    /// True if only some files were restored, so the duration says nothing about a full recovery.
     pub is_sample: bool,
     /// BLAKE3 of the plan, without names of directories and snapshots; a changed plan needs a new drill.
     pub plan: String,
@@ -62,7 +62,7 @@ pub struct Rehearsal {
     pub compared: Counts,
     /// Everything that was not compared, as sentences; never empty.
     pub not_compared: Vec<String>,
-    /// Databases that people have used since an earlier rescue restored them. They stay as they are.
+    /// Databases left untouched because they have been used since an earlier rescue restored them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub in_use: Vec<String>,
     /// The age of the newest data when the drill began.
@@ -94,11 +94,11 @@ pub struct Counts {
     /// Regular files, read whole.
     pub files: u64,
     pub bytes: u64,
-    /// All entries, whose metadata was compared; files are among them.
+    /// All entries whose metadata was compared, including files.
     pub entries: u64,
-    /// Databases that were loaded and agree with their dumps.
+    /// Databases that were loaded and match their dumps.
     pub databases: u64,
-    /// Rows counted in those of them that are in a server.
+    /// Rows counted in the databases that were loaded into a server.
     #[serde(default)]
     pub rows: u64,
 }
@@ -114,7 +114,7 @@ pub enum Verdict {
     ObjectiveMissed,
     /// Something could not be restored or compared here.
     Partial,
-    /// Something was not restored as it was.
+    /// Something was not restored correctly.
     Damage,
 }
 
@@ -138,7 +138,7 @@ impl Verdict {
     }
 }
 
-/// Something that a person should take care of.
+/// A problem that needs someone's attention.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Finding {
     pub verdict: Verdict,
@@ -147,7 +147,7 @@ pub struct Finding {
     pub what: String,
     pub why: String,
     pub owner: String,
-    /// When it should be resolved.
+    /// The deadline for resolving the finding.
     pub due: Timestamp,
 }
 
@@ -160,7 +160,7 @@ impl Rehearsal {
         self.findings.push(Finding { verdict, check: check.to_owned(), what, why, owner, due });
     }
 
-    /// Notes that the database `what` stays as it is, because people have used it since an earlier rescue.
+    /// Records that the database `what` was skipped because it has been used since an earlier rescue.
     pub fn leave(&mut self, what: String) {
         self.not_compared
             .push(format!("{what}, which is in use since an earlier rescue, and stays as it is"));

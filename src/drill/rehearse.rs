@@ -1,4 +1,5 @@
-//! Rehearses a recovery in the sandbox. Files are compared once restored: later steps may change them.
+//! Rehearses a recovery in the sandbox. Files are compared straight after they are restored, because later
+//! steps may change them.
 
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -26,12 +27,12 @@ use crate::restore::repository::{RepositorySource, origin_of};
 use crate::sys::process;
 use crate::text::format::counted;
 
-/// Metadata that are never compared.
+/// Metadata that is never compared.
 pub const NEVER_COMPARED: &str = "access times, inode flags, and which names share one file";
 
-/// Parts of a database in a server that are never compared with its dump.
+/// Parts of a server database that are never compared with its dump.
 const NOT_COMPARED: &str = "views, functions, triggers and privileges";
-/// Added if its rows were only counted.
+/// Appended when a database's rows were counted but not compared.
 const ONLY_COUNTED: &str = "(only its tables and row counts were compared)";
 
 /// Runs the rehearsal; an error ends the whole drill. Also returns whether all its processes have ended.
@@ -68,7 +69,7 @@ pub fn age(rehearsal: &Rehearsal, now: Timestamp) -> u64 {
     oldest.map_or(0, |time| now.seconds.saturating_sub(time).max(0) as u64)
 }
 
-/// Applies the plan in two sessions, with the comparison of the files between them.
+/// Applies the plan in two sessions, comparing the restored files in between.
 fn run(context: &Context<'_>, plan: &Plan, rehearsal: &mut Rehearsal) -> Result<RunRecord, DrillError> {
     let steps = &plan.content.steps;
     let last = steps.iter().rposition(|step| matches!(step.work, Work::Files(_)));
@@ -82,7 +83,7 @@ fn run(context: &Context<'_>, plan: &Plan, rehearsal: &mut Rehearsal) -> Result<
             let known = record.steps.iter().find(|known| known.id == step.id);
             examine(context, plan, (step, files), known, rehearsal)?;
             if !known.is_some_and(StepRecord::is_done) {
-                // Its errors are recorded by now. The steps that depend on it are still tested.
+                // The failure is already recorded. Treat the step as done so that its dependants are tested.
                 options.assume_done.push(step.id.clone());
             }
         }
@@ -155,7 +156,7 @@ pub fn examine(
     if part.is_root && !part.owners.gives() {
         rehearsal.not_compared.push("owners, which the plan does not restore".into());
     }
-    // What another step restores is compared there.
+    // An excluded path that another step restores is compared by that step, so do not list it.
     let others = plan.content.steps.iter().filter_map(|other| match &other.work {
         Work::Files(files) if other.id != step.id => Some(&files.paths),
         _ => None,
@@ -223,7 +224,7 @@ pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
         let is = |what: &str| steps.iter().any(|(step, _)| step.id.contains(&format!(":{name}:{what}")));
         let mut open: Vec<_> = steps.iter().filter(|(_, known)| !known.is_done()).collect();
         if open.iter().any(|(_, known)| known.state == "failed") {
-            // Others only wait for these.
+            // Report only the failed steps; the other unfinished steps are merely blocked by them.
             open.retain(|(_, known)| known.state == "failed");
         } else {
             open.truncate(1);
@@ -232,8 +233,8 @@ pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
             rehearsal.not_compared.push(check.clone());
         }
         for (step, known) in &open {
-            // On a machine in use, a load may fail because of existing data; a failed comparison means that
-            // the dump is wrong.
+            // On a running system, a load may fail because of existing data, so only a failed comparison
+            // shows that the dump is damaged.
             let is_real = plan.content.target.kind == TargetKind::RunningSystem;
             let is_ours = known.state != "failed"
                 || step.id.ends_with(":server")
@@ -243,7 +244,7 @@ pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
         }
         match open.first() {
             Some(_) => {}
-            // Databases that become files are compared while they are loaded, all others in a separate step.
+            // File-based databases are compared as they are loaded; all others in a separate step.
             None if is("verify") || steps.iter().any(verifies_itself) => {
                 rehearsal.compared.databases += 1;
                 rehearsal.compared.rows += steps.iter().filter_map(|(step, _)| rows(step)).sum::<u64>();
@@ -262,7 +263,7 @@ fn rows(step: &Step) -> Option<u64> {
     if let Work::Action(action) = &step.work { action.rows } else { None }
 }
 
-/// The parts of a database that were not compared, after the name of its check.
+/// Describes which parts of a database were not compared, prefixed with `check`.
 pub fn left_out(check: &str, has_rows: bool) -> String {
     if has_rows {
         format!("{check}: {NOT_COMPARED}")
@@ -271,7 +272,7 @@ pub fn left_out(check: &str, has_rows: bool) -> String {
     }
 }
 
-/// Whether the step loads and compares a database that is a file, which is repeatable.
+/// Whether the step both loads and compares a file-based database. Such loads are marked repeatable.
 fn verifies_itself((step, _): &(&Step, &StepRecord)) -> bool {
     let is_repeatable = matches!(&step.work, Work::Action(action) if action.repeatable);
     step.id.ends_with(":load") && is_repeatable

@@ -1,5 +1,5 @@
-//! The report of a drill for people who were not there, and want to know what was proved and what was not.
-//! `text::report` defines the layout. The JUnit form is for programs that show test results.
+//! The human-readable report of a drill, stating what was proved and what was not. `text::report` defines the
+//! layout. There is also a JUnit form, for tools that display test results.
 
 use std::fmt::Write as _;
 
@@ -9,7 +9,7 @@ use crate::text::format::{self, count, counted};
 use crate::text::html::escape;
 use crate::text::report::{Body, Report};
 
-/// Most excluded patterns listed in the summary.
+/// Maximum number of exclude patterns listed in the summary.
 const PATTERNS_NAMED_MAX: usize = 5;
 
 /// Requirements of standards, each with the parts of the report that satisfy it.
@@ -76,7 +76,7 @@ pub fn summary(drill: &Drill) -> String {
     )
 }
 
-/// Everything that was not compared, without repetitions and long lists.
+/// Everything that was not compared, deduplicated and with long pattern lists abbreviated.
 fn not_compared(all: &[Rehearsal]) -> String {
     let mut seen: Vec<String> = Vec::new();
     for what in all.iter().flat_map(|one| &one.not_compared) {
@@ -92,7 +92,7 @@ fn not_compared(all: &[Rehearsal]) -> String {
     seen.join("; ")
 }
 
-/// The report. `signature` says who signed the record, and where it is kept.
+/// Builds the report. `signature` says who signed the record and where it is stored.
 pub fn report(drill: &Drill, signature: &str) -> Report {
     let kind = if drill.is_rescue { "Rescue" } else { "Recovery drill" };
     let mut report = Report::new(format!("{kind} {}: {}", drill.id, drill.result.word()));
@@ -191,7 +191,7 @@ fn findings(drill: &Drill, report: &mut Report) {
     }
 }
 
-/// One test for each check, with its findings.
+/// Renders JUnit XML, with one test case per check.
 pub fn junit(drill: &Drill) -> String {
     let mut text =
         String::from("<?xml version=\"1.0\" encoding=\"UTF-8\"?>\n<testsuites name=\"lifeboat drill\">\n");

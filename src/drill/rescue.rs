@@ -53,7 +53,7 @@ pub struct Host {
 }
 
 impl Host {
-    /// A host of which nothing can be restored, because of damage.
+    /// A host whose backups are too damaged to restore anything.
     pub fn lost(name: &str, jobs: &[Job<'_>], why: &str) -> Self {
         let of = |job: &Job<'_>| {
             let mut rehearsal = job.begun();
@@ -65,8 +65,8 @@ impl Host {
     }
 }
 
-/// Prepares the rescue of the host `name` into `root`. Databases that cannot be loaded here are not in the
-/// plan, but listed with their jobs.
+/// Prepares the rescue of the host `name` into `root`. Databases that cannot be loaded here are left out of
+/// the plan and reported as findings of their jobs.
 pub fn prepare(
     context: &Context<'_>,
     rescue: &Rescue,
@@ -123,14 +123,14 @@ struct Making<'a> {
     rescue: &'a Rescue,
     name: &'a str,
     root: &'a Path,
-    /// Snapshots, each reduced to what is restored of it, and whether it is the newest of its job.
+    /// Pairs of (is the job's newest, snapshot trimmed to the parts to restore).
     parts: Vec<(bool, &'a Snapshot)>,
-    /// Dumps that are not loaded, because people use their databases.
+    /// Dumps that are skipped because their databases are in use.
     left: BTreeSet<Loading>,
 }
 
 impl Making<'_> {
-    /// The plan, with parts of `older` snapshots in place of what is `lost`; none if nothing can be restored.
+    /// Builds the plan, taking `lost` paths from `older` snapshots; `None` if nothing can be restored.
     fn plan(
         &self,
         context: &Context<'_>,
@@ -178,7 +178,7 @@ fn begun(job: &Job<'_>, root: &Path, context: &Context<'_>) -> Rehearsal {
     rehearsal
 }
 
-/// The suffix of the names of a snapshot's components.
+/// The suffix for a snapshot's component names.
 fn suffix(number: usize, part: &Snapshot, is_newest: bool) -> String {
     let is_plain =
         |name: &&String| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte));
@@ -186,7 +186,8 @@ fn suffix(number: usize, part: &Snapshot, is_newest: bool) -> String {
     job.map_or_else(|| format!("-{number}.paths"), |job| format!("-{job}"))
 }
 
-/// Patterns of files that are not restored: our own and, on a system, those of database servers.
+/// Patterns of files not to restore: lifeboat's own files and, if the target is an installed system, database
+/// servers' data files.
 fn spared(
     context: &Context<'_>,
     parts: &[(String, &Snapshot)],
@@ -229,7 +230,7 @@ fn built(
     while file.component.values().any(|component| component.kind != "command") {
         match context.plan(&file, source) {
             Ok(mut plan) => {
-                // A rescue makes its own comparison, and reports what that leaves out.
+                // Drop the "unverified" warning: a rescue runs its own comparison and reports any gaps.
                 plan.forecast.warnings.retain(|warning| !warning.starts_with(UNVERIFIED));
                 return Ok(Some(plan));
             }
@@ -317,7 +318,7 @@ fn persevere(
             if is_other || known.state != "failed" {
                 continue;
             }
-            // Installers print a lot, and the reason last.
+            // Installers are verbose, and print the cause of a failure on the last line.
             let why = known.why.as_deref().unwrap_or_default();
             let why = why.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
             job_of(jobs, step)
@@ -332,8 +333,8 @@ fn persevere(
     }
 }
 
-/// The dumps that can be loaded, because their databases do not exist yet, or come from this rescue. That is
-/// the case if their first step succeeded in `looked`.
+/// The dumps that are safe to load, because their databases do not exist yet or were created by this rescue.
+/// A dump qualifies if its `:begin` step succeeded in `looked`.
 fn free(plan: &Plan, looked: Option<&RunRecord>) -> BTreeSet<Loading> {
     let has_failed = |step: &Step| {
         let known = looked.and_then(|record| record.steps.iter().find(|known| known.id == step.id));

@@ -11,10 +11,10 @@ use crate::base::time::Timestamp;
 use crate::drill::error::DrillError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
 
-/// The longest file that is read.
+/// Maximum size of a rescue's state file.
 const RESCUE_MAX_BYTES: u64 = 1 << 20;
 
-/// The file that names all dumps that rescues have loaded completely, in the state directory.
+/// The file in the state directory that lists all fully loaded dumps.
 const LOADED: &str = "loaded.json";
 
 /// A dump: its snapshot and its name.
@@ -30,9 +30,9 @@ pub struct Rescue {
     pub target: PathBuf,
     /// The time of the newest snapshot used; later ones are ignored when the rescue continues.
     pub until: Timestamp,
-    /// The ids of the plans of its last session.
+    /// The plan ids from the rescue's last session.
     pub plans: Vec<String>,
-    /// Dumps whose databases did not exist when loading began, and may be there in part.
+    /// Dumps whose databases did not exist when loading began, and may now be partly loaded.
     pub loading: BTreeSet<Loading>,
 }
 
@@ -47,8 +47,8 @@ impl Rescue {
         Ok(atomic_write(&self.file(state_dir), &text)?)
     }
 
-    /// Remembers dumps that are completely loaded, also after this rescue: from now on people may work with
-    /// their databases, so no rescue may write to these.
+    /// Permanently records that `dumps` are fully loaded. Their databases may be in use from now on, so no
+    /// rescue may write to them again.
     pub fn has_loaded(&mut self, dumps: &BTreeSet<Loading>, state_dir: &Path) -> Result<(), DrillError> {
         let mut all = loaded(state_dir);
         if !dumps.is_subset(&all) {
@@ -72,7 +72,7 @@ fn directory(state_dir: &Path) -> PathBuf {
 /// The dumps that rescues have loaded completely on this machine.
 pub fn loaded(state_dir: &Path) -> BTreeSet<Loading> {
     let read = read_bounded(&state_dir.join(LOADED), RESCUE_MAX_BYTES);
-    // Without the file, an existing database counts as somebody else's, and is not touched either.
+    // Losing the file is safe: an existing database is then treated as foreign and still left alone.
     read.ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
 }
 

@@ -1,5 +1,6 @@
 //! The directory that a drill restores into. It is recorded before it is created, so that the next drill can
-//! remove it if this one is killed. The lock admits one drill, so any recorded directory is a dead one's.
+//! remove it if this one is killed. A lock allows only one drill at a time, so any directory already recorded
+//! is a leftover.
 
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
@@ -14,7 +15,7 @@ use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
 use crate::sys::lock::{Lock, LockError};
 
-/// The longest record that is read.
+/// Maximum size of the file that lists scratch directories.
 const NOTE_MAX_BYTES: u64 = 1 << 20;
 
 /// The directory of a running drill.
@@ -55,7 +56,8 @@ impl Scratch {
         Ok((Self { dir, note, _lock: lock }, leftovers))
     }
 
-    /// Removes the directory, and verifies that it is gone; `ended` says whether the drill's processes are.
+    /// Removes the directory and verifies that it is gone. `ended` says whether all the drill's processes
+    /// have exited.
     pub fn remove(self, ended: bool) -> Removal {
         let removal = remove(&self.dir, ended);
         if removal.left.is_empty() {

@@ -17,10 +17,10 @@ use crate::sys::command::{Input, Invocation};
 use crate::sys::file::atomic_write;
 use crate::sys::process;
 
-/// Everything that such a recovery needs.
+/// The inputs for a recovery without Lifeboat.
 pub struct Tools<'a> {
     pub repository: &'a Path,
-    /// An age identity that opens it.
+    /// An age identity that opens the repository.
     pub identity: &'a Path,
     /// The text of `restore.py`.
     pub script: &'a str,

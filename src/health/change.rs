@@ -1,21 +1,21 @@
-//! Detects backups in which far more has changed than usual: by ransomware, or because a source's disk is not
-//! mounted. The backup is kept; a person should check it before old snapshots are forgotten.
+//! Detects backups with unusually many changes, which may indicate ransomware or an unmounted source disk.
+//! The backup is kept, but someone should check it before old snapshots are forgotten.
 
 use crate::health::record::{Figures, Record};
 use crate::text::format;
 
 /// Fewer changed files than this are never suspicious.
 const CHANGED_MIN: u64 = 100;
-/// A backup is suspicious if this percentage of its files has changed, and also many more than usual.
+/// Minimum percentage of changed files for a backup to be suspicious.
 const CHANGED_PERCENT: u64 = 25;
-/// "Many more than usual" means this many times as many.
+/// The changes must also exceed this multiple of the usual number.
 const CHANGED_TIMES: u64 = 5;
-/// The number of days from which the usual number is computed.
+/// Days of history used to compute the usual number of changes.
 const USUAL_DAYS: usize = 30;
-/// In smaller sources, losing half of the files is normal.
+/// Minimum file count for shrinkage to be suspicious: smaller sources often halve.
 const FILES_MIN: u64 = 10;
 
-/// Why a backup with these `figures` is suspicious, if it is; `before` has the earlier ones.
+/// Why a backup with these `figures` is suspicious, if it is, given the history in `before`.
 pub fn suspicion(before: &Record, figures: &Figures) -> Option<String> {
     let last = &before.done.as_ref()?.figures;
     let (files, bytes) = (figures.source_files?, figures.source_bytes?);
@@ -42,7 +42,7 @@ pub fn suspicion(before: &Record, figures: &Figures) -> Option<String> {
     })
 }
 
-/// The median over all days but the first, on which every file was new.
+/// Median changed files over recent days, excluding the first day, when every file was new.
 fn usual_changes(before: &Record) -> u64 {
     let days = before.days.iter().skip(1).rev().take(USUAL_DAYS);
     let mut changes: Vec<u64> = days.map(|day| day.changed_files).collect();

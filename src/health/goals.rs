@@ -1,4 +1,4 @@
-//! Compares a job with its objectives. Each missed goal knows the message, and the command to type.
+//! Compares a job with its objectives. Each missed goal carries a message and a command to fix it.
 
 use std::time::Duration;
 
@@ -22,24 +22,24 @@ pub struct Goal {
     pub name: String,
     pub host: String,
     pub is_missed: bool,
-    /// When it will be missed unless something is done, in seconds since 1970; null if that never happens.
+    /// When the goal will be missed unless something is done, in Unix seconds; null if it has no deadline.
     pub due: Option<i64>,
-    /// A description of the goal's state, for people.
+    /// A human-readable description of the goal's state.
     pub text: String,
-    /// The command that helps.
+    /// The command to run if the goal is missed.
     pub command: String,
-    /// For recurring tasks: the host whose data it is about, the last success, and how old that may be.
+    /// For recurring tasks: the host that owns the data, the last success, and its maximum age.
     #[serde(skip)]
     pub habit: Option<(String, Option<Timestamp>, Duration)>,
 }
 
 impl Goal {
-    /// True if people should be notified now. A task that never ran is only reported after its time.
+    /// True if an alert is due. A task that has never run is reported only once it is overdue.
     pub fn is_alarming(&self, now: Timestamp) -> bool {
         self.is_missed && self.due.is_none_or(|due| now.seconds > due)
     }
 
-    /// The key of the problem. A failed task and an overdue one are the same problem, and end together.
+    /// The problem's key. A failed task and an overdue one share a key, so they are resolved together.
     pub fn key(&self) -> String {
         key(self.kind, &self.host, &self.name)
     }
@@ -67,18 +67,17 @@ impl Goal {
         event
     }
 
-    /// True if it is about a job rather than its repository.
+    /// True if the goal concerns a job rather than its repository.
     pub fn is_of_job(&self) -> bool {
         matches!(self.kind, "backup" | "drill" | "recovery")
     }
 }
 
-/// The key of a problem of `kind` with `name`.
 pub fn key(kind: &str, host: &str, name: &str) -> String {
     format!("{kind}/{host}/{name}")
 }
 
-/// The command for backing up a job, or, for records named `REPOSITORY/`, what was backed up by hand.
+/// The command that backs up the job `name`. A name like `REPOSITORY/` stands for manual backups.
 pub fn backup_command(name: &str) -> String {
     match name.strip_suffix('/') {
         Some(repository) => format!("lifeboat backup PATH --repo {}", shell(repository)),
@@ -86,7 +85,7 @@ pub fn backup_command(name: &str) -> String {
     }
 }
 
-/// The command for a drill of a job, or of everything that was backed up by hand.
+/// The command that runs a drill of the job `name`, or of a repository's manual backups.
 fn drill_command(name: &str) -> String {
     match name.strip_suffix('/') {
         Some(repository) => format!("lifeboat drill --repo {}", shell(repository)),
@@ -98,12 +97,12 @@ fn drill_command(name: &str) -> String {
 struct Habit<'a> {
     kind: &'static str,
     name: String,
-    /// The machine that does it, and the host whose data it is about.
+    /// `host` runs the task; `of` is the host that owns the data.
     host: &'a str,
     of: &'a str,
     every: Option<Duration>,
     last: Option<Timestamp>,
-    /// Since when it is expected.
+    /// Start of the first interval, used until the task has succeeded once.
     since: Timestamp,
     attempt: Option<&'a Attempt>,
     command: String,
@@ -131,10 +130,10 @@ impl Habit<'_> {
     }
 }
 
-/// The goals of `job`, whose repository is `repository`, from the view of the machine `here`.
+/// The goals of `job` and its `repository`, as seen from the machine `here`.
 pub fn goals(job: &JobHealth, repository: &RepositoryHealth, here: &str, now: Timestamp) -> Vec<Goal> {
     let wanted = &job.objectives;
-    // Other jobs are known as of the last query of the repository.
+    // Only local jobs are current; the others date from the last repository query.
     let is_here = job.known_at == now;
     let on = if is_here { String::new() } else { format!("  # on {}", job.host) };
     let backup = Habit {
@@ -148,7 +147,7 @@ pub fn goals(job: &JobHealth, repository: &RepositoryHealth, here: &str, now: Ti
         attempt: job.last_attempt.as_ref(),
         command: format!("{}{on}", backup_command(&job.job)),
     };
-    // Backups on another host since the repository was queried are unknown.
+    // Evaluate as of `known_at`: another host may have made backups since that query.
     let mut goals = vec![backup.goal("backup", job.known_at)];
     if is_here {
         let drill = Habit {

@@ -1,4 +1,4 @@
-//! Everything that is known, grouped by job and repository.
+//! Combines run records and repository state by job and repository.
 
 use crate::base::time::Timestamp;
 use crate::health::objectives::Objectives;
@@ -25,7 +25,7 @@ pub struct Knowledge {
     pub now: Timestamp,
     pub host: String,
     pub jobs: Vec<JobFacts>,
-    /// For jobs that only other hosts have.
+    /// Default objectives, for jobs configured only on other hosts.
     pub general: Objectives,
     pub records: Vec<Record>,
     pub seen: Vec<Seen>,
@@ -51,8 +51,9 @@ impl Knowledge {
             let mut series = seen.series.iter();
             series.find(|one| one.job == facts.name && one.host == facts.host).map(|one| one.newest)
         };
-        // After a backup, the repository's answer is more reliable than the record: snapshots can be
-        // forgotten, or lost. But it mixes in what was backed up by hand (records `REPOSITORY/`).
+        // A repository query made after the last backup overrides the local record, because snapshots can be
+        // forgotten or lost. Manual backups (records named `REPOSITORY/`) are the exception: the query does
+        // not list them separately.
         let is_newer = |seen: &Seen| done.is_none_or(|done| seen.asked > done.ended);
         let backed_up = match seen.max_by_key(|seen| seen.asked) {
             Some(seen) if is_newer(seen) && !facts.name.ends_with('/') => of_job(seen),
@@ -137,7 +138,7 @@ impl Knowledge {
 
 /// How much the source has grown in the last 30 days, or since the first backup.
 fn growth(days: &[Day]) -> Option<i64> {
-    // Days before the first backup know no size.
+    // Skip days before the first backup, which have no size.
     let days = &days[days.iter().position(|day| day.source_bytes > 0)?..];
     let (last, before) = days.split_last()?;
     let then = before.iter().rev().find(|day| last.day - day.day >= GROWTH_DAYS).or(before.first())?;

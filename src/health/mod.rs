@@ -1,4 +1,4 @@
-//! Floor 8: the state of all backups, and the forms in which it is shown.
+//! Floor 8: evaluates and reports the health of all backups.
 //!
 //! - `record`: runs with their times and results; `seen`: the repository's last answer
 //! - `knowledge`: both together; `objectives`: the limits from the configuration

@@ -34,7 +34,7 @@ keys! {
 }
 
 impl Objectives {
-    /// Fills in missing values from the `general` ones.
+    /// Fills in missing values from `general`.
     pub fn or(&self, general: &Self) -> Self {
         Self {
             rpo: self.rpo.or(general.rpo),

@@ -13,7 +13,7 @@ use crate::text::html::escape;
 use crate::text::report::{Body, Report};
 
 const DAY_SECONDS: i64 = 86_400;
-/// The weeks of a year, and the current one.
+/// Weeks shown: a full year plus the current week.
 const WEEKS: i64 = 53;
 /// Width and height of a day in the drawing.
 const CELL: i64 = 10;

@@ -1,4 +1,4 @@
-//! The state of all backups, compared with the objectives, for all commands that show it.
+//! The state of all backups compared with their objectives, shared by every command that reports it.
 
 use std::collections::BTreeMap;
 
@@ -18,16 +18,16 @@ pub struct JobHealth {
     pub repository: String,
     pub objectives: Objectives,
     pub known_since: Timestamp,
-    /// The time to which the other fields refer: now, or the last query of the repository for another host.
+    /// When the other fields were current: now, or for another host, when the repository was last queried.
     pub known_at: Timestamp,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub last_attempt: Option<Attempt>,
-    /// When the newest snapshot was begun.
+    /// When the newest snapshot started.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backed_up: Option<Timestamp>,
     /// Figures of the last successful backup.
     pub figures: Figures,
-    /// Growth of the source within 30 days.
+    /// Growth of the source over the last 30 days.
     pub growth_bytes: Option<i64>,
     pub last_drill: Option<Attempt>,
     /// When the last successful drill began.
@@ -44,11 +44,11 @@ pub struct JobHealth {
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct RepositoryHealth {
     pub repository: String,
-    /// When it was last queried.
+    /// When the repository was last queried.
     pub asked: Option<Timestamp>,
     pub last_check: Option<Attempt>,
     pub checked: Option<Timestamp>,
-    /// Since when every pack has been read at least once.
+    /// Every pack has been read at least once since this time.
     pub all_read_since: Option<Timestamp>,
     pub damaged_objects: Option<u64>,
     pub snapshots: Option<u64>,
@@ -61,7 +61,7 @@ pub struct RepositoryHealth {
 }
 
 impl RepositoryHealth {
-    /// How many stores have everything.
+    /// The number of replicas that are up and have every object.
     pub fn complete_replicas(&self) -> Option<u64> {
         let replicas = self.replicas.as_ref()?;
         let complete = replicas.iter().filter(|one| one.is_up && one.missing_objects == 0).count() as u64;
@@ -69,7 +69,7 @@ impl RepositoryHealth {
     }
 }
 
-/// The complete state.
+/// The health of all jobs and repositories.
 #[derive(Clone, Debug, Serialize)]
 pub struct Health {
     /// Always `lifeboat.status/1`.
@@ -115,7 +115,7 @@ impl Health {
         health
     }
 
-    /// Every goal once. If several jobs share a goal of their repository, the strictest counts.
+    /// All goals, deduplicated. If several jobs set the same repository goal, the strictest wins.
     pub fn goals(&self) -> Vec<&Goal> {
         let mut strictest: BTreeMap<String, &Goal> = BTreeMap::new();
         for goal in self.jobs.iter().flat_map(|job| &job.goals) {

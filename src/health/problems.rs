@@ -11,7 +11,7 @@ use crate::notify::event::Outcome;
 use crate::text::escape::shell;
 use crate::text::format;
 
-/// Data about other hosts counts as old after this time, in seconds.
+/// Data about other hosts is considered stale after this many seconds.
 const SEEN_FRESH_SECONDS: i64 = 86_400;
 
 /// Something that the administrator should do.
@@ -20,7 +20,7 @@ pub struct Problem {
     /// The job, the repository or the run.
     pub about: String,
     pub text: String,
-    /// The command that solves it, or shows more.
+    /// A command that fixes the problem or shows more detail.
     pub command: String,
     /// True for missed objectives and damage.
     pub is_critical: bool,
@@ -73,9 +73,9 @@ impl Health {
         problems
     }
 
-    /// The problem if the last run of `record` failed.
+    /// Returns a problem if the last run in `record` failed.
     fn failure(&self, record: &Record) -> Option<Problem> {
-        // What replicas lack is told by itself, and may have been copied since.
+        // Skip degraded runs: lagging replicas are reported separately, and may have caught up since.
         let last = record.last.as_ref().filter(|last| last.outcome != Outcome::Degraded)?;
         let text = last.complaint(&record.kind, self.time)?;
         let name = shell(&record.name);
@@ -84,7 +84,7 @@ impl Health {
             "drill" => format!("lifeboat drill {name}"),
             "check" | "prune" => format!("lifeboat {} --repo {name}", record.kind),
             "lock-audit" | "lock-extend" => format!("lifeboat lock extend --repo {name}"),
-            // Later runs of another kind may have solved the rest.
+            // Other failures are not reported, as a later run of a different kind may have fixed them.
             _ => return None,
         };
         let is_critical = last.outcome == Outcome::Damage;
@@ -111,7 +111,7 @@ impl Problem {
 }
 
 impl Attempt {
-    /// The last failure, if there is one: `the last backup, 3 h ago, failed: no space`.
+    /// Describes this run's failure, if any: `the last backup, 3 h ago, failed: no space`.
     pub fn complaint(&self, noun: &str, now: Timestamp) -> Option<String> {
         let how = match self.outcome {
             Outcome::Degraded => "did not reach all replicas",

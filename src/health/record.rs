@@ -1,8 +1,9 @@
 //! Records of runs: one small file for each kind of run and its subject, in the state directory.
 //!
-//! A command writes it through `cli::notifying::ended`, after every attempt, and puts its figures into
-//! `Activity::figures` first. Read one with `Records::load("drill", "home")`, or all with `Records::list`.
-//! The last success and its figures are kept after later failures; a summary of each day is kept for a year.
+//! After every attempt, a command puts its figures in `Activity::figures`, then writes its record through
+//! `cli::notifying::ended`. Read one record with `Records::load("drill", "home")`, or all with
+//! `Records::list`. The last success and its figures survive later failures. Daily summaries are kept for a
+//! year.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -30,7 +31,7 @@ pub struct Replica {
     pub missing_objects: u64,
 }
 
-/// The measurements of a run; `None` where one does not apply or is unknown.
+/// The measurements of a run. A field is `None` if it is unknown or does not apply.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Figures {
@@ -51,7 +52,7 @@ pub struct Figures {
     pub cpu_seconds: Option<f64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub peak_memory_bytes: Option<u64>,
-    /// Of a drill: from its start until the data was back and compared.
+    /// For a drill: the time from its start until the data was restored and compared.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub recovery_seconds: Option<f64>,
     /// The stores of the repository; empty if there is only one.
@@ -59,20 +60,20 @@ pub struct Figures {
     pub replicas: Option<Vec<Replica>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub damaged_objects: Option<u64>,
-    /// Which part of the packs a check has read, and the number of parts: `(1, 1)` is everything.
+    /// The subset of packs that a check read, as `(part, parts)`; `(1, 1)` means all packs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_part: Option<(u32, u32)>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub repository_bytes: Option<u64>,
-    /// Bytes of it that no snapshot needs.
+    /// Bytes in the repository that no snapshot needs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unused_bytes: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshots: Option<u64>,
-    /// When the first lock of a protected object expires: seconds since 1970.
+    /// When the earliest object lock expires, in seconds since 1970.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub lock_expiry: Option<i64>,
-    /// Why a backup looks as if an intruder or an unmounted disk had changed the source.
+    /// Why the backup looks suspicious, if its changes suggest an intruder or an unmounted disk.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suspicion: Option<String>,
 }
@@ -91,7 +92,7 @@ pub struct Attempt {
     pub ended: Timestamp,
     pub outcome: Outcome,
     pub exit_status: u8,
-    /// Its report; may be empty.
+    /// The run's report; may be empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub message: String,
     #[serde(default)]
@@ -99,7 +100,7 @@ pub struct Attempt {
 }
 
 impl Attempt {
-    /// True if it succeeded, at least in part.
+    /// True if the run succeeded, at least in part.
     pub fn is_done(&self) -> bool {
         matches!(self.outcome, Outcome::Ok | Outcome::Degraded | Outcome::Partial)
     }
@@ -118,10 +119,10 @@ pub struct Day {
     pub source_bytes: u64,
     #[serde(default)]
     pub stored_bytes: u64,
-    /// The most changed files in one run.
+    /// The highest number of files changed in a single run.
     #[serde(default)]
     pub changed_files: u64,
-    /// Duration of the longest run; of a drill, its recovery time.
+    /// Duration of the longest run. For drills, the recovery time is used.
     #[serde(default)]
     pub seconds: f64,
 }
@@ -133,7 +134,7 @@ pub struct Record {
     pub kind: String,
     /// The name of the job, the repository or the runbook.
     pub name: String,
-    /// The time of the first run, or from which one is expected.
+    /// When the first run began, or when runs were first expected.
     pub known_since: Timestamp,
     pub last: Option<Attempt>,
     /// The last run that succeeded, at least in part, with its figures.
@@ -164,7 +165,7 @@ impl Record {
         }
     }
 
-    /// When the last successful run began, which is the age of its data.
+    /// When the last successful run began. The age of its data is measured from this time.
     pub fn done_at(&self) -> Option<Timestamp> {
         self.done.as_ref().map(|attempt| attempt.began)
     }
@@ -199,7 +200,7 @@ impl Record {
         let at = match self.days.binary_search_by_key(&number, |day| day.day) {
             Ok(at) => at,
             Err(at) => {
-                // A day on which every run fails leaves the source as large as it was.
+                // Carry the previous source size forward, in case every run on this day fails.
                 let source_bytes = at.checked_sub(1).map_or(0, |before| self.days[before].source_bytes);
                 self.days.insert(at, Day { day: number, source_bytes, ..Day::default() });
                 at
@@ -220,7 +221,7 @@ impl Record {
         self.days.drain(..surplus);
     }
 
-    /// Moves future times to `now`; true if there were any. A clock that was ahead would hide overdue runs.
+    /// Clamps future times to `now`, as they would hide overdue runs. Returns true if any changed.
     fn heed_clock(&mut self, now: Timestamp) -> bool {
         let attempts = [&mut self.last, &mut self.done].into_iter().flatten();
         let times = attempts.flat_map(|attempt| [&mut attempt.began, &mut attempt.ended]);
@@ -241,7 +242,7 @@ pub struct Records {
 }
 
 impl Records {
-    /// The records in the state directory `state`. Nothing is created before the first is written.
+    /// The records in the state directory `state`. Nothing is created until a record is written.
     pub fn open(state: &Path) -> Self {
         Self { dir: state.join("records") }
     }
@@ -250,7 +251,7 @@ impl Records {
         self.dir.join(format!("{}@{}.json", percent(kind), percent(name)))
     }
 
-    /// One record; a damaged one counts as missing.
+    /// Loads one record. A damaged record is treated as missing.
     pub fn load(&self, kind: &str, name: &str) -> Option<Record> {
         let bytes = read_bounded(&self.path(kind, name), RECORD_MAX_BYTES).ok()?;
         serde_json::from_slice(&bytes).ok()
@@ -263,7 +264,7 @@ impl Records {
         self.save(&record)
     }
 
-    /// Creates the record of a run that is expected from now on, if there is none.
+    /// Loads a record, or creates an empty one to mark that runs are expected from `now` on.
     pub fn expected(&self, kind: &str, name: &str, now: Timestamp) -> Result<Record, SysError> {
         let loaded = self.load(kind, name);
         let is_new = loaded.is_none();
@@ -281,19 +282,19 @@ impl Records {
         atomic_write(&self.path(&record.kind, &record.name), &bytes)
     }
 
-    /// Like [`Records::list`], with times after `now` changed to it, permanently if possible.
+    /// Like [`Records::list`], but clamps future times to `now` and tries to save the correction.
     pub fn as_of(&self, now: Timestamp) -> Vec<Record> {
         let mut records = self.list();
         for record in &mut records {
             if record.heed_clock(now) {
-                // If it cannot be written, the next call corrects it again.
+                // If saving fails, the next call repeats the correction.
                 let _ = self.save(record);
             }
         }
         records
     }
 
-    /// Every record, by kind and name; damaged ones are left out.
+    /// All records, sorted by kind and name. Damaged records are skipped.
     pub fn list(&self) -> Vec<Record> {
         let files = fs::read_dir(&self.dir).into_iter().flatten().flatten();
         let read = |path: PathBuf| {

@@ -9,7 +9,7 @@ use crate::text::style::Style;
 use crate::text::table::{Shrink, Table};
 use crate::text::{escape, format};
 
-/// Columns of a terminal whose width is unknown.
+/// The number of columns to assume if the terminal's width is unknown.
 const WIDTH_DEFAULT: usize = 80;
 
 pub fn screen(health: &Health, width: Option<usize>, style: Style) -> String {
@@ -40,7 +40,7 @@ pub fn screen(health: &Health, width: Option<usize>, style: Style) -> String {
     text
 }
 
-/// The sources of the data, and their age.
+/// A sentence that says where the data came from and how old it is.
 pub fn knowledge(health: &Health) -> String {
     let oldest = health.repositories.iter().map(|one| one.asked).min().flatten();
     match oldest {
@@ -77,7 +77,7 @@ fn jobs(health: &Health) -> Table {
     table
 }
 
-/// The columns of a job, on the screen and on the page.
+/// A job's table cells, shared by the terminal screen and the HTML page.
 pub fn cells_of(job: &JobHealth, health: &Health) -> [String; 6] {
     let since = |time: Option<Timestamp>| time.map_or("never".to_owned(), |time| ago(time, health.time));
     let backup = match job.objectives.rpo {

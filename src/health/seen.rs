@@ -1,6 +1,6 @@
-//! The last answers of a repository: the newest backups of all hosts and jobs.
+//! The cached result of the last repository query: the newest backup of each host and job.
 //!
-//! It covers other hosts, and backups that this machine's own records no longer contain.
+//! This cache covers other hosts, as well as backups that are no longer in this machine's own records.
 
 use std::collections::{BTreeMap, HashSet};
 use std::fs;
@@ -40,9 +40,9 @@ pub struct Series {
 }
 
 impl Seen {
-    /// Summarizes the snapshots that are valid at `now`. One from the future was made with a wrong clock, and
-    /// proves nothing about today. If several machines share a host name, only the backups of `machine`, this
-    /// one, have the plain name: another's must not make this one's look young.
+    /// Summarises the snapshots as of `now`. Future-dated snapshots are ignored: they come from a wrong clock
+    /// and prove nothing about today. If several machines share a host name, only the backups of this machine
+    /// (`machine`) keep the plain name, so that another machine's backups cannot make them look recent.
     pub fn new(
         repository: &str,
         snapshots: &[Snapshot],
@@ -62,7 +62,7 @@ impl Seen {
                 *one = snapshot;
             }
         }
-        // One that ended before another began was most likely reinstalled, and is not overdue.
+        // A machine that stopped before its namesake appeared was probably reinstalled, so is not overdue.
         let all = newest.clone();
         newest.retain(|(host, _, job), ended| {
             !all.iter().any(|((other, _, others), one)| {
@@ -97,7 +97,7 @@ impl Seen {
         atomic_write(&dir.join(format!("{}.json", percent(&self.repository))), &bytes)
     }
 
-    /// All stored answers; damaged files are left out.
+    /// All cached results. Damaged files are skipped.
     pub fn list(state: &Path) -> Vec<Self> {
         let files = fs::read_dir(state.join("seen")).into_iter().flatten().flatten();
         let read = files.filter_map(|file| read_bounded(&file.path(), FILE_MAX_BYTES).ok());

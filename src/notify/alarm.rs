@@ -1,4 +1,4 @@
-//! The wording of alarms about missed objectives: what is wrong since when, what was tried, what to type.
+//! Alarm texts for missed objectives: the problem, its age, what was tried, and the command to run.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ pub struct Lapse<'a> {
     /// The kind of task, such as `backup`.
     pub noun: &'a str,
     pub last: Option<Timestamp>,
-    /// The allowed age of the last success.
+    /// The maximum age of the last success.
     pub limit: Option<Duration>,
 }
 
@@ -33,7 +33,7 @@ impl Lapse<'_> {
     }
 }
 
-/// The text below the subject: first what was tried, then the command, because text messages are cut off.
+/// The message body. The command follows the first line of `tried`, because SMS texts get truncated.
 pub fn advice(tried: &str, command: &str) -> String {
     // Programs such as psql continue a message on a line that begins with a tab, which may be escaped.
     let tried = tried.replace("\n\t", " ").replace("\n\\t", " ");

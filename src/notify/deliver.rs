@@ -1,9 +1,9 @@
-//! Delivers due messages, by one channel after the other until one works.
+//! Delivers the messages that are due, trying each channel in turn until one works.
 //!
-//! Before a message is sent, its delivery is claimed in its entry, durably; afterwards the result replaces
-//! the claim. If the process that made a claim has died, the message may or may not have been sent: it is
-//! repeated if the channel recognizes duplicates, and otherwise flagged, and the next channel is used.
-//! Several processes may deliver from one outbox at the same time.
+//! Before a message is sent, a claim is written durably to its entry; afterwards the result replaces the
+//! claim. If the claiming process has died, the message may or may not have been sent. It is then resent if
+//! the channel deduplicates; otherwise it is flagged and the next channel is used. Several processes may
+//! deliver from one outbox at the same time.
 
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -23,17 +23,17 @@ use crate::notify::route::seconds;
 use crate::notify::template::words;
 use crate::sys::process;
 
-/// Channels in use at the same time.
+/// Maximum channels used concurrently.
 const LANES_MAX: usize = 8;
-/// A claim older than this counts as abandoned, even if a process with its number exists.
+/// A claim older than this is considered abandoned, even if a process with its PID exists.
 const CLAIM_MAX_SECONDS: i64 = 15 * 60;
-/// If a channel asks for a wait no longer than this, it is granted; otherwise the next channel is used.
+/// The longest retry delay that a channel may request before the next channel is used instead.
 const PATIENCE: Duration = Duration::from_secs(60);
-/// How often such a wait is granted in a row.
+/// Maximum consecutive retry delays granted to one channel.
 const PATIENCE_ATTEMPTS: u32 = 3;
-/// Waits between rounds through all channels, in seconds; the last one is repeated.
+/// Delays between rounds through all channels, in seconds. The last value repeats.
 const BACK_OFF: [i64; 8] = [10, 30, 60, 120, 300, 900, 1800, 3600];
-/// With less time than this, no attempt is started.
+/// No attempt is started if less time than this remains.
 const ATTEMPT_MIN: Duration = Duration::from_millis(500);
 
 /// The result of a round of deliveries.
@@ -46,14 +46,14 @@ pub struct Delivered {
     pub in_doubt: usize,
     /// Messages that are still to be delivered.
     pub pending: usize,
-    /// Failures, as sentences.
+    /// Human-readable descriptions of failures.
     pub troubles: Vec<String>,
 }
 
 type Item = (EventId, usize);
 
 impl Notifier<'_> {
-    /// Delivers everything that is due, for about as long as `budget` at most.
+    /// Delivers everything that is due, stopping after roughly `budget`.
     pub fn deliver(&self, budget: Duration) -> Result<Delivered, NotifyError> {
         let until = self.clock.elapsed() + budget;
         let result = Mutex::new(Delivered::default());
@@ -89,7 +89,7 @@ impl Notifier<'_> {
         Ok(delivered)
     }
 
-    /// Due deliveries by channel: a channel's messages are sent one after the other.
+    /// Groups the due deliveries by channel. Each channel's messages are sent sequentially.
     fn lanes(&self) -> Result<BTreeMap<String, Vec<Item>>, NotifyError> {
         let now = self.now().seconds;
         let mut lanes: BTreeMap<String, Vec<Item>> = BTreeMap::new();
@@ -189,7 +189,7 @@ impl Notifier<'_> {
         Ok(hop.map(|hop| (entry, hop)))
     }
 
-    /// Whether the message that reported the problem has not reached the same recipient yet.
+    /// Whether this delivery must wait because the original alert to the same recipient is still pending.
     fn waits_for_trigger(&self, entry: &Entry, index: usize) -> Result<bool, NotifyError> {
         let answers = entry.deliveries.get(index).and_then(|one| one.answers.as_ref());
         let Some((id, first)) = answers.and_then(|key| key.split_once('.')) else { return Ok(false) };
@@ -240,7 +240,7 @@ impl Notifier<'_> {
         }
     }
 
-    /// Disables a channel until its configuration changes, and records it.
+    /// Disables a channel until its configuration changes. Returns the explanation to report.
     fn disable(&self, name: &str, channel: &Channel, why: &str) -> String {
         match self.disable_channel(name, channel, why) {
             Ok(()) => format!(
@@ -259,7 +259,7 @@ impl Notifier<'_> {
         self.disabled.put(&Disabled { channel, since: self.now(), why, fingerprint })
     }
 
-    /// Waits until a rate-limited channel takes a message. Returns the time left, none if that is too little.
+    /// Waits for a channel's rate limit. Returns the time left, or `None` if too little would remain.
     fn await_turn(&self, name: &str, channel: &Channel, left: Duration) -> Option<Duration> {
         let pace = channel.kind.pace();
         if pace.is_zero() {
@@ -311,7 +311,7 @@ impl Notifier<'_> {
         }
     }
 
-    /// Replaces the claim by the result.
+    /// Replaces the claim with the result.
     fn record(&self, item: &Item, hop: usize, verdict: Verdict) -> Result<Delivery, NotifyError> {
         let now = self.now();
         let entry = self.outbox.change(&item.0, |entry| {
@@ -370,14 +370,14 @@ impl Notifier<'_> {
             }
         }
         if drops {
-            // A message about the start of a run is useless once the run has ended.
+            // Start messages are not retried: they are useless once the run has ended.
             delivery.state = State::Dropped;
         } else if delivery.state == State::Pending && self.next_hop(delivery).is_none() {
             self.exhaust(delivery, now.seconds);
         }
     }
 
-    /// All channels have failed: starts another round later, if a channel is left and the time is not up.
+    /// After all channels have failed, schedules another round unless none is usable or time has run out.
     fn exhaust(&self, delivery: &mut Delivery, now: i64) {
         delivery.next = 0;
         if delivery.route.iter().all(|hop| hop.refused.is_some()) {
@@ -394,11 +394,11 @@ impl Notifier<'_> {
         self.give_up(delivery, now);
     }
 
-    /// Ends a delivery that has been tried for too long.
+    /// Abandons the delivery if it has been retried for too long.
     fn give_up(&self, delivery: &mut Delivery, now: i64) {
         let channels = delivery.route.iter().filter_map(|hop| self.directory.channels.get(&hop.channel));
         let limit = channels.map(|channel| seconds(channel.give_up_after)).max().unwrap_or(0);
-        // Time in quiet hours does not count, because no attempt was made.
+        // Require two rounds, because quiet hours may have used up the limit before the first attempt.
         if now.saturating_sub(delivery.made) >= limit && delivery.rounds > 1 {
             let in_doubt = delivery.route.iter().any(|hop| hop.in_doubt);
             delivery.state = if in_doubt { State::InDoubt } else { State::Failed };

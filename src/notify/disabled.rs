@@ -1,8 +1,8 @@
 //! Remembers channels whose receiver wants no more messages.
 //!
-//! Standard Webhooks requires that an endpoint which answers 410 (Gone) be disabled, and not tried again with
-//! every new message. The state directory has one file for each such channel, until `notify test` reaches it
-//! again, or its configuration or address changes.
+//! Standard Webhooks requires an endpoint that returns 410 (Gone) to be disabled rather than retried with
+//! every new message. Each disabled channel has a file in the state directory. The channel stays disabled
+//! until `notify test` succeeds on it, or its configuration or address changes.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -17,17 +17,17 @@ use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present, sync_dir};
 
 const FILE_MAX_BYTES: u64 = 64 << 10;
-/// Makes these hashes different from all others.
+/// Domain separation for the fingerprint hash.
 const CONTEXT: &str = "lifeboat 2026 notify disabled channel";
 
-/// A channel that is not used.
+/// The record of a disabled channel.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Disabled {
     pub channel: String,
     pub since: Timestamp,
-    /// The receiver's answer.
+    /// The receiver's response.
     pub why: String,
-    /// A hash of its configuration and address at that time.
+    /// A hash of the channel's configuration and address when it was disabled.
     pub fingerprint: String,
 }
 
@@ -46,7 +46,7 @@ impl DisabledChannels {
         self.dir.join(format!("{}.json", percent(name)))
     }
 
-    /// Disables a channel; it is durable when this returns.
+    /// Disables a channel. The record is durable when this returns.
     pub fn put(&self, disabled: &Disabled) -> Result<(), NotifyError> {
         create_private_dir(&self.dir)?;
         // These types can always be serialised.
@@ -54,7 +54,8 @@ impl DisabledChannels {
         Ok(atomic_write(&self.path(&disabled.channel), &bytes)?)
     }
 
-    /// Whether the channel, as configured now, is disabled. In doubt it is not: better a futile attempt.
+    /// Returns the record if the channel, as now configured, is disabled. If in doubt, returns `None`: a
+    /// wasted attempt is better than a lost message.
     pub fn get(&self, name: &str, channel: &Channel, secrets: &dyn Secrets) -> Option<Disabled> {
         let bytes = read_bounded(&self.path(name), FILE_MAX_BYTES).ok()?;
         let found: Disabled = serde_json::from_slice(&bytes).ok()?;
@@ -91,7 +92,7 @@ impl DisabledChannels {
     }
 }
 
-/// A hash of a channel's configuration and address; none if the address cannot be read now.
+/// A hash of a webhook's configuration and address; `None` for other channels or an unreadable address.
 pub fn fingerprint(channel: &Channel, secrets: &dyn Secrets) -> Option<String> {
     let ChannelKind::Webhook { url, .. } = &channel.kind else { return None };
     let address = secrets.read(url).ok()?;

@@ -14,13 +14,13 @@ use crate::notify::event::{Action, Event, EventId};
 #[serde(rename_all = "kebab-case")]
 pub enum State {
     Pending,
-    /// A channel accepted it.
+    /// A channel accepted the message.
     Delivered,
-    /// The last channel may or may not have accepted it, and there is no other.
+    /// A channel may or may not have accepted the message, and no other is left to try.
     InDoubt,
-    /// No channel accepted it.
+    /// No channel accepted the message.
     Failed,
-    /// Withdrawn, because the problem was resolved before it was sent.
+    /// Withdrawn, for example because the problem was resolved before the message was sent.
     Dropped,
 }
 
@@ -36,14 +36,14 @@ impl State {
     }
 }
 
-/// The process that is sending now.
+/// Identifies the process that is currently sending a message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Claim {
     /// The channel: an index into the route.
     pub channel: usize,
     pub time: Timestamp,
     pub pid: u32,
-    /// The boot id, because process numbers repeat after a restart.
+    /// The boot id, because PIDs are reused after a reboot.
     pub boot: String,
 }
 
@@ -53,10 +53,10 @@ pub struct Hop {
     pub channel: String,
     #[serde(default)]
     pub attempts: u32,
-    /// Why it cannot be used any more, if so.
+    /// The reason, if this channel can no longer be used.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refused: Option<String>,
-    /// Whether a message may have gone through it.
+    /// Whether the message may already have been sent through this channel.
     #[serde(default)]
     pub in_doubt: bool,
 }
@@ -64,31 +64,31 @@ pub struct Hop {
 /// One message to one recipient.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Delivery {
-    /// The contact; none for a message to the channel itself.
+    /// The contact; `None` if the channel itself is the recipient.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub contact: Option<String>,
-    /// Whether it reports a problem, resolves one, or neither.
+    /// Whether the message reports a problem, resolves one, or neither.
     pub action: Action,
-    /// Channels, the first choice first.
+    /// Channels, in order of preference.
     pub route: Vec<Hop>,
     pub state: State,
     /// When the next attempt is due: seconds since 1970.
     pub due: i64,
     pub made: i64,
-    /// Where it is in the escalation, from 0.
+    /// The escalation step that created this delivery, counted from 0.
     #[serde(default)]
     pub step: usize,
-    /// The channel that accepted it.
+    /// The channel that accepted the message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub by: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub at: Option<Timestamp>,
-    /// The channel's own id of the message.
+    /// The id that the channel assigned to the message.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub receipt: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub error: Option<String>,
-    /// Rounds through the whole route that failed.
+    /// The number of failed rounds through the whole route.
     #[serde(default)]
     pub rounds: u32,
     /// The next channel to try in this round.
@@ -125,7 +125,7 @@ impl Delivery {
         }
     }
 
-    /// The recipient, for people.
+    /// The recipient's name, for display.
     pub fn whom(&self) -> &str {
         let first = || self.route.first().map_or("nobody", |hop| hop.channel.as_str());
         self.contact.as_deref().unwrap_or_else(first)
@@ -138,7 +138,7 @@ pub struct Ladder {
     /// The steps after the first.
     pub steps: Vec<LadderStep>,
     pub next: usize,
-    /// When it is due: seconds since 1970.
+    /// When the next step is due, in seconds since 1970.
     pub due: i64,
 }
 
@@ -146,7 +146,7 @@ pub struct Ladder {
 pub struct LadderStep {
     /// Names of contacts and channels.
     pub to: Vec<String>,
-    /// How long they have to acknowledge, in seconds.
+    /// How long the recipients have to acknowledge, in seconds.
     pub ack_within: i64,
 }
 
@@ -154,7 +154,7 @@ pub struct LadderStep {
 pub struct Acknowledgement {
     pub by: String,
     pub time: Timestamp,
-    /// How: `command`, `ntfy`, `link`.
+    /// How the acknowledgement arrived: `command`, `ntfy` or `link`.
     pub via: String,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
@@ -165,12 +165,12 @@ pub struct Acknowledgement {
 pub struct Entry {
     pub version: u32,
     pub event: Event,
-    /// Whether it reported a problem, resolved one, or neither.
+    /// Whether the event reported a problem, resolved one, or neither.
     pub action: Action,
     /// The event that reported the problem, if this one resolves it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub trigger: Option<Event>,
-    /// Older events of the same problem that this one resolves or replaces.
+    /// Earlier events about the same problem, which this event resolves or replaces.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub closes: Vec<EventId>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -181,18 +181,18 @@ pub struct Entry {
     pub ladders: Vec<Ladder>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub acknowledged: Vec<Acknowledgement>,
-    /// The secret for acknowledging it from outside.
+    /// The secret needed to acknowledge the event remotely.
     pub token: String,
-    /// Repetitions that were counted and not sent.
+    /// How many times the event recurred without being reported again.
     #[serde(default)]
     pub repeats: u64,
-    /// When it last happened.
+    /// When the event last occurred.
     pub last: Timestamp,
 }
 
-/// An event further in the future shows that the clock was wrong: clocks of one machine differ by seconds.
+/// An event further in the future than this implies a wrong clock; normal skew is only seconds.
 const CLOCK_TOLERANCE_SECONDS: i64 = 3600;
-/// The longest possible delay: quiet hours, waits between attempts and times to acknowledge are shorter.
+/// An upper bound on delays: quiet hours, retry delays and acknowledgement timeouts are all shorter.
 const DUE_MAX_SECONDS: i64 = 31 * 86_400;
 
 /// The only version of the format.
@@ -218,12 +218,12 @@ impl Entry {
         }
     }
 
-    /// The key for the message of a delivery: the same for every attempt, and unique otherwise.
+    /// The idempotency key of a delivery: unique to its message, and unchanged across retries.
     pub fn message_key(&self, delivery: usize) -> String {
         format!("{}.{delivery}", self.event.id)
     }
 
-    /// Who was told of the problem before the delivery `index` was created, and who is told at the same time.
+    /// Describes who else was notified of the problem, before or together with delivery `index`.
     pub fn others(&self, index: usize) -> String {
         let own = &self.deliveries[index];
         if own.action != Action::Trigger {
@@ -244,7 +244,7 @@ impl Entry {
         if told.is_empty() { told } else { told + "\n" }
     }
 
-    /// Whether it reports a problem that is not resolved.
+    /// Whether this entry reports an unresolved problem.
     pub fn is_open(&self) -> bool {
         self.action == Action::Trigger && self.resolved.is_none()
     }
@@ -272,7 +272,7 @@ impl Entry {
         self.deliveries.iter().any(|one| one.state == State::Pending) || self.next_step().is_some()
     }
 
-    /// The escalation whose next step is due first, and when.
+    /// The index and due time of the escalation whose next step comes first.
     pub fn next_step(&self) -> Option<(usize, i64)> {
         if !self.acknowledged.is_empty() || self.resolved.is_some() {
             return None;

@@ -1,4 +1,4 @@
-//! Errors of the outbox. A failing channel is not one: its error is stored with the delivery.
+//! Outbox errors. Channel failures are stored with the delivery instead.
 
 use std::path::PathBuf;
 
@@ -13,17 +13,15 @@ pub enum NotifyError {
     Sys(#[from] SysError),
     #[error("cannot lock the outbox")]
     Lock(#[source] LockError),
-    /// A file in it is not a valid entry.
+    /// A file in the outbox is not a valid entry.
     #[error("{} is not an event of the outbox: {why}", show_path(path.as_os_str().as_encoded_bytes()))]
     Damaged { path: PathBuf, why: String },
     #[error("there is no event {0} in the outbox")]
     NoEvent(String),
     #[error("several events in the outbox begin with {0}")]
     Ambiguous(String),
-    /// A recipient does not exist.
     #[error("there is no contact, group or channel named {0}")]
     Nobody(String),
-    /// An escalation does not exist.
     #[error("there is no escalation named {0}")]
     NoEscalation(String),
 }

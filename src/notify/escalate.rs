@@ -20,7 +20,7 @@ impl Notifier<'_> {
         let mut troubles = self.fetch_acks(budget / 3)?;
         self.escalate()?;
         let mut delivered = self.deliver(until.saturating_sub(self.clock.elapsed()))?;
-        // If a step has failed completely, the next one is notified at once.
+        // If nobody in a step could be reached, escalate to the next step at once.
         if self.escalate()? > 0 {
             let more = self.deliver(until.saturating_sub(self.clock.elapsed()))?;
             delivered.delivered += more.delivered;
@@ -34,7 +34,7 @@ impl Notifier<'_> {
         Ok(delivered)
     }
 
-    /// Takes every step that is due; returns their number.
+    /// Runs every escalation step that is due, and returns how many ran.
     pub fn escalate(&self) -> Result<usize, NotifyError> {
         let now = self.now().seconds;
         let mut count = 0;
@@ -68,7 +68,7 @@ impl Notifier<'_> {
         }
     }
 
-    /// Fetches acknowledgements that were given by buttons; returns errors.
+    /// Fetches acknowledgements sent with ntfy buttons. Returns a message for each channel that failed.
     fn fetch_acks(&self, budget: Duration) -> Result<Vec<String>, NotifyError> {
         let mut troubles = Vec::new();
         let entries = self.outbox.list()?.entries;
@@ -119,7 +119,7 @@ impl Notifier<'_> {
         via: &str,
     ) -> Result<bool, NotifyError> {
         let entry = self.outbox.load(id)?;
-        // Hashes are compared, so that the time taken reveals nothing.
+        // Compare hashes, so that timing reveals nothing about the token.
         if blake3::hash(entry.token.as_bytes()) != blake3::hash(token.as_bytes()) {
             return Ok(false);
         }
@@ -129,7 +129,7 @@ impl Notifier<'_> {
     }
 }
 
-/// The escalation whose next step is due: by time, or because nobody of the previous step can be reached.
+/// The escalation to advance, because its current step timed out or reached nobody.
 fn due_ladder(entry: &Entry, now: i64) -> Option<usize> {
     let (index, due) = entry.next_step()?;
     if due <= now {

@@ -1,6 +1,6 @@
-//! Events: what happened to what, and how severe it is.
+//! Events: what happened, what it affected, and how severe it is.
 //!
-//! Events with the same *key* are about the same problem, whose beginning and end are reported once.
+//! Events with the same *key* concern the same problem. Its start and end are each reported once.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -14,7 +14,7 @@ use crate::crypto::derive::random_bytes;
 #[serde(rename_all = "lowercase")]
 pub enum Severity {
     Info,
-    /// Should be looked at when there is time.
+    /// Needs attention, but is not urgent.
     Warning,
     Error,
     /// Needs action now.
@@ -22,7 +22,7 @@ pub enum Severity {
 }
 
 impl Severity {
-    /// All of them, the least urgent first.
+    /// All severities, least urgent first.
     pub const ALL: [Severity; 4] = [Severity::Info, Severity::Warning, Severity::Error, Severity::Critical];
     pub const WORDS: &'static [&'static str] = &["info", "warning", "error", "critical"];
 
@@ -40,12 +40,12 @@ impl Severity {
 pub enum Outcome {
     Started,
     Ok,
-    /// It succeeded, but not on all replicas.
+    /// The run succeeded, but not on all replicas.
     Degraded,
-    /// It succeeded only in part.
+    /// The run succeeded only in part.
     Partial,
     Failed,
-    /// It did not happen when it should have.
+    /// An expected run did not happen in time.
     Missed,
     Damage,
     /// A message that is neither good nor bad.
@@ -89,16 +89,16 @@ impl Outcome {
     }
 }
 
-/// The effect of an event on a problem: problems are reported once, and so is their end.
+/// The effect of an event on a problem. A problem and its resolution are each reported once.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Action {
-    /// Reports it for the first time, or again.
+    /// Reports a problem, for the first time or as a reminder.
     Trigger,
-    /// Somebody is taking care of it.
+    /// Somebody is dealing with the problem.
     Acknowledge,
     Resolve,
-    /// Does not affect it.
+    /// Does not affect any problem.
     Notice,
 }
 
@@ -123,7 +123,7 @@ impl EventId {
         Self(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
     }
 
-    /// Returns `text` if it is an id or the beginning of one.
+    /// Returns `text` if it is an id or an id prefix.
     pub fn parse_prefix(text: &str) -> Option<&str> {
         let fits = (1..=12).contains(&text.len());
         (fits && text.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))).then_some(text)
@@ -149,7 +149,7 @@ impl fmt::Display for EventId {
 pub struct Event {
     pub id: EventId,
     pub time: Timestamp,
-    /// When the run whose end is reported began.
+    /// The run's start time, if this event reports the end of a run.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub began: Option<Timestamp>,
     /// `backup`, `check`, `restore`, `replica`, `runbook`, `test`, …
@@ -162,30 +162,30 @@ pub struct Event {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<String>,
     pub title: String,
-    /// Details and advice for people; may be empty.
+    /// Human-readable details and advice; may be empty.
     pub text: String,
-    /// Facts, by name.
+    /// Metadata, as name-value pairs.
     #[serde(default)]
     pub details: BTreeMap<String, String>,
     #[serde(default)]
     pub is_drill: bool,
-    /// Signed links for answers, which work by POST.
+    /// Signed links for answering a question. Answers are submitted by POST.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub links: Vec<Link>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Link {
-    /// The text of its button, a word or two.
+    /// The button's text: a word or two.
     pub label: String,
     pub url: String,
-    /// Whether its page first asks for a text, so that a button can only open the page.
+    /// Whether the link's page asks for text input, so a button must open it rather than POST.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub opens: bool,
 }
 
 impl Event {
-    /// An event of `kind` with the key `matter` and a title.
+    /// Creates an event whose problem key is `kind/host/matter`.
     pub fn new(
         time: Timestamp,
         host: &str,
@@ -212,7 +212,7 @@ impl Event {
         }
     }
 
-    /// Adds what people need to know.
+    /// Sets the human-readable details.
     pub fn with_text(self, text: impl Into<String>) -> Self {
         Self { text: text.into(), ..self }
     }

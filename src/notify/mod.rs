@@ -1,9 +1,8 @@
 //! Floor 3: notifications: events, contacts, channels, and the outbox between them.
 //!
 //! An event is written to the outbox, with all its recipients, before anything is sent. It is delivered by
-//! the command that created it, by a later one, or by `watch`. So nothing is lost when the network is down or
-//! the process is killed. A message that may have been sent is repeated only if the receiver recognizes
-//! duplicates.
+//! the command that created it, by a later command, or by `watch`, so nothing is lost if the network is down
+//! or the process is killed. A message that may have been sent is resent only if the receiver deduplicates.
 //!
 //! - `event`, `model`: events, and the configured recipients
 //! - `template`, `quiet`, `route`: wording, quiet hours, and the channels for each recipient
@@ -12,7 +11,7 @@
 //!   acknowledges
 //! - `channel`: one file for each service; `disabled`: channels whose receiver wants no more messages
 //!
-//! Left out: reading the configuration and secrets (`cli`), and a background thread.
+//! This module has no background thread, and leaves reading the configuration and secrets to `cli`.
 
 pub mod alarm;
 pub mod channel;

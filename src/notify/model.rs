@@ -1,4 +1,4 @@
-//! The configuration of notifications as values: channels, contacts, groups, escalations and rules.
+//! The data model of the notification settings: channels, contacts, groups, escalations and rules.
 //!
 //! They refer to each other by name; `Directory::find` resolves a name.
 
@@ -19,7 +19,7 @@ pub enum SecretSource {
     Variable(String),
     /// The first line that `sh -c` prints.
     Command(String),
-    /// The first line of a program's output; these are its name and arguments.
+    /// The first line of a program's output. Holds the program's name and arguments.
     Program(Vec<String>),
     /// A file in systemd's credentials directory.
     Credential(String),
@@ -28,7 +28,7 @@ pub enum SecretSource {
 }
 
 impl SecretSource {
-    /// Parses a value of the configuration: `file:PATH`, `env:NAME`, `command:PROGRAM …`, `credential:NAME`.
+    /// Parses a configuration value: `file:PATH`, `env:NAME`, `command:PROGRAM …` or `credential:NAME`.
     pub fn parse(text: &str) -> Option<Self> {
         let (scheme, rest) = text.split_once(':')?;
         if rest.is_empty() {
@@ -43,7 +43,7 @@ impl SecretSource {
         })
     }
 
-    /// Parses the notation, or uses the text itself as the value.
+    /// Like `parse`, but falls back to treating the text as a literal value.
     pub fn parse_or_plain(text: &str) -> Self {
         Self::parse(text).unwrap_or_else(|| Self::Plain(text.to_owned()))
     }
@@ -51,10 +51,10 @@ impl SecretSource {
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Audience {
-    /// People who act.
+    /// People who respond to problems.
     #[default]
     Personnel,
-    /// People who only need to know.
+    /// People who only need to be kept informed.
     Stakeholder,
 }
 
@@ -74,17 +74,16 @@ impl Audience {
 #[derive(Clone, Debug)]
 pub struct Channel {
     pub kind: ChannelKind,
-    /// Whether it gets every event, including successes and repeated ones.
+    /// Whether the channel receives every event, including successes and repeats.
     pub every: bool,
     /// How long one attempt may take.
     pub timeout: Duration,
-    /// How long to try.
+    /// How long to keep retrying.
     pub give_up_after: Duration,
-    /// Certificates to trust in addition to the machine's.
+    /// Certificates to trust in addition to the system's.
     pub ca_file: Option<PathBuf>,
-    /// The proxy to go through.
     pub proxy: Option<SecretSource>,
-    /// Whether to repeat messages that may have arrived, at the risk of duplicates.
+    /// Whether to resend messages that may have arrived, at the risk of duplicates.
     pub repeat_in_doubt: bool,
     /// The audience, if the channel itself is the recipient.
     pub audience: Audience,
@@ -93,7 +92,7 @@ pub struct Channel {
 /// The kinds of channels, with the settings of each.
 #[derive(Clone, Debug)]
 pub enum ChannelKind {
-    /// Mail by SMTP.
+    /// Email over SMTP.
     Email {
         /// `HOST` or `HOST:PORT`.
         server: String,
@@ -102,10 +101,10 @@ pub enum ChannelKind {
         /// User and password.
         login: Option<(String, SecretSource)>,
         from: String,
-        /// The recipients, if the channel itself is the recipient.
+        /// The addresses to use when a message is sent to the channel rather than to a contact.
         to: Vec<String>,
     },
-    /// Text messages by Twilio.
+    /// SMS through Twilio.
     Twilio {
         /// Normally `https://api.twilio.com`.
         url: SecretSource,
@@ -114,7 +113,7 @@ pub enum ChannelKind {
         token: SecretSource,
         /// The sender's number, or a messaging service (`MG…`).
         from: String,
-        /// The numbers, if the channel itself is the recipient.
+        /// The numbers for messages sent to the channel rather than to a contact. Only the first is used.
         to: Vec<String>,
     },
     /// A Slack incoming webhook.
@@ -132,7 +131,7 @@ pub enum ChannelKind {
         /// Normally `https://api.telegram.org`.
         url: SecretSource,
         token: SecretSource,
-        /// The chat, if the channel itself is the recipient.
+        /// The chat to use when a message is sent to the channel rather than to a contact.
         chat: Option<String>,
     },
     /// PagerDuty's Events API, version 2.
@@ -141,7 +140,7 @@ pub enum ChannelKind {
         url: SecretSource,
         key: SecretSource,
     },
-    /// Jira Service Management's and Opsgenie's alerts.
+    /// The alert API of Jira Service Management or Opsgenie.
     Opsgenie {
         /// Normally `https://api.opsgenie.com`.
         url: SecretSource,
@@ -155,17 +154,17 @@ pub enum ChannelKind {
         /// A user and a password.
         login: Option<(String, SecretSource)>,
         ack_topic: Option<SecretSource>,
-        /// A token for that topic, which is sent to all phones.
+        /// An access token for `ack_topic`. This token is sent to every subscribed phone.
         ack_token: Option<SecretSource>,
     },
-    /// Any webhook, according to the Standard Webhooks specification.
+    /// A generic webhook that follows the Standard Webhooks specification.
     Webhook {
         url: SecretSource,
         /// The signing key: `whsec_…` or any text.
         key: Option<SecretSource>,
         token: Option<SecretSource>,
     },
-    /// Pings for healthchecks.
+    /// Healthchecks pings.
     Healthchecks {
         /// The check's URL, without `/start` and the like.
         url: SecretSource,
@@ -190,7 +189,7 @@ pub enum ChannelKind {
 }
 
 impl ChannelKind {
-    /// Whether duplicates are harmless, because the receiver recognizes them by their key.
+    /// Whether duplicates are harmless, because the receiver recognises them by their key.
     pub fn deduplicates(&self) -> bool {
         matches!(
             self,
@@ -204,7 +203,7 @@ impl ChannelKind {
         )
     }
 
-    /// The least time between two messages. Slack: <https://docs.slack.dev/apis/web-api/rate-limits>.
+    /// The minimum interval between messages. Slack: <https://docs.slack.dev/apis/web-api/rate-limits>.
     pub fn pace(&self) -> Duration {
         match self {
             Self::Slack { .. } => Duration::from_secs(1),
@@ -212,7 +211,7 @@ impl ChannelKind {
         }
     }
 
-    /// Whether it gets every event by default.
+    /// Whether this kind of channel receives every event by default.
     pub fn is_monitor(&self) -> bool {
         matches!(
             self,
@@ -223,7 +222,7 @@ impl ChannelKind {
         )
     }
 
-    /// Whether it supports resolving and acknowledging problems.
+    /// Whether the service supports resolving and acknowledging problems.
     pub fn has_incidents(&self) -> bool {
         matches!(self, Self::PagerDuty { .. } | Self::Opsgenie { .. })
     }
@@ -232,12 +231,12 @@ impl ChannelKind {
 /// How a connection to a mail server is protected.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum SmtpTls {
-    /// By STARTTLS, which is required.
+    /// Mandatory STARTTLS.
     #[default]
     StartTls,
-    /// From the beginning.
+    /// Implicit TLS, from the start of the connection.
     Tls,
-    /// Not protected.
+    /// Unencrypted.
     None,
 }
 
@@ -262,11 +261,10 @@ pub struct Contact {
     pub phone: Option<String>,
     /// A Telegram chat with this person.
     pub telegram: Option<String>,
-    /// Channels, the first choice first.
+    /// Channels, in order of preference.
     pub channels: Vec<String>,
     /// Whether to use all channels, not only the first that works.
     pub all_channels: bool,
-    /// The audience that this person belongs to.
     pub audience: Audience,
     pub zone: Zone,
     pub quiet: Vec<QuietHours>,
@@ -274,13 +272,13 @@ pub struct Contact {
 
 #[derive(Clone, Debug, Default)]
 pub struct Group {
-    /// Contacts, in their order.
+    /// Contact names, in order.
     pub members: Vec<String>,
     /// Whether members are notified one after the other instead of all at once.
     pub on_call: bool,
-    /// How long each has to acknowledge before the next one is notified.
+    /// How long each member has to acknowledge before the next is notified.
     pub ack_within: Option<Duration>,
-    /// After this time, the next member becomes the first.
+    /// The interval at which the next member takes over as first on call.
     pub rotate_every: Option<Duration>,
     /// The start of the first member's turn: seconds since 1970.
     pub rotate_from: i64,
@@ -290,7 +288,7 @@ pub struct Group {
 #[derive(Clone, Debug, Default)]
 pub struct Escalation {
     pub steps: Vec<EscalationStep>,
-    /// How often to start again.
+    /// How many times to repeat the steps.
     pub repeat: u32,
 }
 
@@ -298,14 +296,14 @@ pub struct Escalation {
 pub struct EscalationStep {
     /// Names of contacts, groups and channels.
     pub to: Vec<String>,
-    /// How long they have to acknowledge.
+    /// How long the recipients have to acknowledge.
     pub ack_within: Duration,
 }
 
 /// Who is notified of which events.
 #[derive(Clone, Debug)]
 pub struct Rule {
-    /// Kinds of events; any if empty.
+    /// The event kinds to match; empty matches all.
     pub events: Vec<String>,
     pub on: Vec<Outcome>,
     pub min_severity: Severity,
@@ -313,12 +311,12 @@ pub struct Rule {
     pub to: Vec<String>,
     /// The escalation to follow if nobody acknowledges.
     pub escalation: Option<String>,
-    /// The severity for these people, instead of the event's own.
+    /// Overrides the event's severity for these recipients.
     pub severity: Option<Severity>,
 }
 
 impl Rule {
-    /// Outcomes that are reported by default: all bad ones, and messages.
+    /// The outcomes reported by default: every bad outcome, plus notices.
     pub const USUAL: [Outcome; 6] = [
         Outcome::Degraded,
         Outcome::Partial,
@@ -328,7 +326,7 @@ impl Rule {
         Outcome::Notice,
     ];
 
-    /// A rule for the usual outcomes, with these recipients.
+    /// A rule that reports the default outcomes to `names`.
     pub fn to(names: Vec<String>) -> Self {
         Self {
             events: Vec::new(),
@@ -347,11 +345,11 @@ pub struct Directory {
     pub contacts: BTreeMap<String, Contact>,
     pub groups: BTreeMap<String, Group>,
     pub escalations: BTreeMap<String, Escalation>,
-    /// Custom wordings; the first that matches is used.
+    /// Custom message templates; the first match is used.
     pub templates: Vec<Template>,
     /// Rules that apply to every event.
     pub rules: Vec<Rule>,
-    /// How long a command waits for deliveries before it ends.
+    /// How long a command waits for deliveries before exiting.
     pub wait: Duration,
     /// The time after which an unresolved problem is reported again.
     pub repeat_after: Duration,

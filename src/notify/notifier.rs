@@ -1,7 +1,7 @@
 //! Raises events: a problem is reported once, again after a while, and when it is resolved.
 //!
-//! The only state is the outbox. A failure that was already reported is counted, and reported again after
-//! `repeat_after`, or if it becomes worse. The same recipients hear of its end. Channels with `every` get all
+//! The only state is the outbox. A recurring failure is counted, but reported again only after `repeat_after`
+//! or if its severity rises. Its resolution goes to the same recipients. Channels with `every` receive all
 //! events.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,11 +33,11 @@ pub struct Notifier<'a> {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Raised {
-    /// It is in the outbox, for this many recipients.
+    /// The event was queued in the outbox for this many recipients.
     Told(EventId, usize),
-    /// It was reported before, by this event.
+    /// The problem was already reported by the given event.
     Repeated(EventId),
-    /// No rule applies to it.
+    /// No rule applies to the event.
     Nobody,
 }
 
@@ -63,7 +63,7 @@ impl<'a> Notifier<'a> {
         self.clock.now()
     }
 
-    /// Raises an event for the recipients in `rules`. It is durable when this returns.
+    /// Raises an event for the recipients in `rules`. The event is durable when this returns.
     pub fn raise(&self, event: Event, rules: &[&Rule]) -> Result<Raised, NotifyError> {
         let now = self.now().seconds;
         self.outbox.heed_clock(self.now())?;
@@ -97,7 +97,7 @@ impl<'a> Notifier<'a> {
         self.settle(entry, &open, is_told)
     }
 
-    /// Writes the new entry, then marks older ones of the same problem as resolved or replaced.
+    /// Writes the new entry, then marks older entries for the same problem as resolved or replaced.
     fn settle(&self, mut entry: Entry, open: &[&Entry], is_told: bool) -> Result<Raised, NotifyError> {
         let told = Raised::Told(entry.event.id.clone(), entry.deliveries.len());
         let goes_on = open.first().map(|first| first.trigger.clone().unwrap_or(first.event.clone()));
@@ -133,7 +133,7 @@ impl<'a> Notifier<'a> {
         Ok(if entry.deliveries.is_empty() { Raised::Nobody } else { told })
     }
 
-    /// Deliveries that tell the recipients of a problem that it has been resolved.
+    /// Adds a resolution message for everyone who was notified of the problem.
     fn answer(&self, open: &[&Entry], entry: &mut Entry) -> Result<(), NotifyError> {
         let now = self.now().seconds;
         let mut seen = BTreeSet::new();
@@ -144,7 +144,7 @@ impl<'a> Notifier<'a> {
                     continue;
                 }
                 let route: Vec<String> = match &told.by {
-                    // The channel that delivered the failure is used for its end too.
+                    // Prefer the channel that delivered the original alert.
                     Some(by) => {
                         let others = told.route.iter().map(|hop| hop.channel.clone());
                         [by.clone()].into_iter().chain(others.filter(|name| name != by)).collect()
@@ -184,8 +184,8 @@ impl<'a> Notifier<'a> {
         }
     }
 
-    /// Sends an event to these names, regardless of rules. An event whose id is already in the outbox is not
-    /// sent again. With `Action::Trigger` it can be acknowledged and escalates.
+    /// Sends an event to the recipients in `to`, regardless of rules. An event whose id is already in the
+    /// outbox is not sent again. With `Action::Trigger`, the event can be acknowledged and escalated.
     pub fn send(
         &self,
         event: Event,
@@ -217,12 +217,12 @@ impl<'a> Notifier<'a> {
         Ok(entry.event.id)
     }
 
-    /// The entry of an event, by its id or a prefix of it.
+    /// Finds an event's entry by id or id prefix.
     pub fn status(&self, id: &str) -> Result<Entry, NotifyError> {
         self.outbox.find(id)
     }
 
-    /// Acknowledges an event, which ends its escalation, also in services that manage incidents.
+    /// Acknowledges an event, which stops its escalation both here and in incident services.
     pub fn acknowledge(&self, id: &EventId, ack: Acknowledgement) -> Result<Entry, NotifyError> {
         let now = self.now().seconds;
         self.outbox.change(id, |entry| {
@@ -250,7 +250,7 @@ impl<'a> Notifier<'a> {
         })
     }
 
-    /// Updates services that manage incidents and have this one.
+    /// Queues `action` for each incident service that accepted this event.
     fn tell_services(&self, entry: &mut Entry, action: Action, now: i64) {
         let is_incident =
             |hop: &str| self.directory.channels.get(hop).is_some_and(|channel| channel.kind.has_incidents());
@@ -266,7 +266,7 @@ impl<'a> Notifier<'a> {
         }
     }
 
-    /// Makes failed and doubtful deliveries of an event due again, by all their channels.
+    /// Requeues an event's pending, failed and in-doubt deliveries on all their channels.
     pub fn retry(&self, id: &EventId) -> Result<usize, NotifyError> {
         let now = self.now().seconds;
         let mut count = 0;
@@ -284,7 +284,7 @@ impl<'a> Notifier<'a> {
         Ok(count)
     }
 
-    /// Cancels the pending deliveries of an event, and its escalation.
+    /// Cancels an event's escalation and pending deliveries.
     pub fn drop_pending(&self, id: &EventId) -> Result<usize, NotifyError> {
         let mut count = 0;
         self.outbox.change(id, |entry| {
@@ -298,7 +298,7 @@ impl<'a> Notifier<'a> {
     }
 }
 
-/// Whether it waits for the end of quiet hours, and has not been sent by any channel.
+/// Whether the delivery is held for quiet hours and has never been attempted.
 fn is_held(delivery: &Delivery) -> bool {
     delivery.state == State::Pending
         && delivery.due > delivery.made

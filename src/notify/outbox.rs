@@ -1,8 +1,8 @@
 //! The outbox: a directory with one file for each event.
 //!
-//! A file is replaced atomically and durably: a killed process leaves the old or the new state. A lock is
-//! held while one file is read, changed and written, never while a message is sent. Finished events are kept
-//! for a while, so that they can be looked up, and the same failure is not reported again every hour.
+//! Files are replaced atomically and durably, so a killed process leaves either the old or the new state. A
+//! lock is held while a file is read, changed and written, but never while a message is sent. Finished events
+//! are kept for a while, both for lookup and to avoid reporting the same failure every hour.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -16,7 +16,7 @@ use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if
 use crate::sys::lock::{Lock, acquire_waiting};
 
 const ENTRY_MAX_BYTES: u64 = 4 << 20;
-/// Most entries that are kept; the oldest finished ones are removed first.
+/// Maximum entries kept. The oldest finished entries are removed first.
 pub const ENTRIES_MAX: usize = 10_000;
 const SUFFIX: &str = ".event.json";
 
@@ -91,7 +91,7 @@ impl Outbox {
             }
             match read(&path) {
                 Ok(entry) => found.entries.push(entry),
-                // It was removed in the meantime.
+                // The file was removed after the directory was listed.
                 Err(NotifyError::NoEvent(_)) => {}
                 Err(error) => found.damaged.push((path, error.to_string())),
             }
@@ -164,7 +164,7 @@ fn read(path: &Path) -> Result<Entry, NotifyError> {
     }
 }
 
-/// Ends a test at a chosen write, as `kill -9` ends a process: nothing after it happens.
+/// Simulates `kill -9` in tests by aborting at a chosen write.
 #[cfg(test)]
 pub mod crash {
     use std::cell::Cell;
@@ -173,7 +173,7 @@ pub mod crash {
         static LEFT: Cell<Option<u32>> = const { Cell::new(None) };
     }
 
-    /// Panics at the `count`th point from here, counted from 0; never if none.
+    /// Arranges a panic at the `count`th crash point from now, counted from 0. `None` disables it.
     pub fn after(count: Option<u32>) {
         LEFT.set(count);
     }

@@ -9,13 +9,13 @@ use crate::text::zone::Zone;
 
 const WINDOWS_MAX: usize = 32;
 
-/// A daily window, or one on some days of the week.
+/// A quiet period that recurs daily or on certain days of the week.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuietHours {
     pub from: NaiveTime,
-    /// Its end: on the next day, unless it is later than `from`.
+    /// The end of the window. It falls on the next day unless it is later than `from`.
     pub until: NaiveTime,
-    /// The days on which it starts; all if empty.
+    /// The days on which the window starts; empty means every day.
     pub days: Vec<Weekday>,
     /// Messages of this severity or higher are sent anyway.
     pub below: Severity,
@@ -59,7 +59,7 @@ impl QuietHours {
     }
 }
 
-/// The earliest time, in seconds since 1970, from `now` on at which a message of this severity may be sent.
+/// The earliest Unix time, at or after `now`, when a message of this severity may be sent.
 pub fn not_before(windows: &[QuietHours], zone: Zone, severity: Severity, now: i64) -> i64 {
     let mut at = now;
     for _ in 0..WINDOWS_MAX {

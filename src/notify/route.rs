@@ -12,13 +12,13 @@ use crate::notify::quiet::not_before;
 
 /// The default time for a person on call to acknowledge.
 pub const ACK_WITHIN: Duration = Duration::from_secs(15 * 60);
-/// Most steps of an escalation, including repetitions.
+/// Maximum steps in an escalation, including repeats.
 const STEPS_MAX: usize = 1000;
 
 /// The parts of an event that decide who is notified, and when.
 #[derive(Clone, Copy, Debug)]
 pub struct Telling {
-    /// Whether it reports a problem, resolves one, or neither.
+    /// Whether the event reports a problem, resolves one, or neither.
     pub action: Action,
     pub severity: Severity,
     /// Seconds since 1970.
@@ -34,13 +34,13 @@ pub struct Route {
 }
 
 impl Route {
-    /// Excludes the recipients of these deliveries.
+    /// An empty route that skips anyone who is already a recipient in `deliveries`.
     pub fn knowing(deliveries: &[Delivery]) -> Self {
         let seen = deliveries.iter().map(|one| one.whom().to_owned()).collect();
         Self { seen, ..Self::default() }
     }
 
-    /// Adds the people behind `name`, if it exists.
+    /// Adds the recipients that `name` refers to. An unknown name is ignored.
     pub fn add(&mut self, directory: &Directory, name: &str, telling: Telling) {
         match directory.find(name) {
             Some(Named::Contact(contact)) => self.contact(name, contact, telling),
@@ -77,7 +77,7 @@ impl Route {
         if contact.all_channels { contact.channels.chunks(1).for_each(push) } else { push(&contact.channels) }
     }
 
-    /// The contact on call now, then the others in order.
+    /// Adds the contact currently on call, with the other members as escalation steps.
     fn on_call(&mut self, directory: &Directory, group: &Group, telling: Telling) {
         let order = call_order(group, telling.now);
         let Some((first, others)) = order.split_first() else { return };
@@ -103,7 +103,7 @@ impl Route {
 
     fn ladder(&mut self, steps: Vec<LadderStep>, ack_within: i64, before: usize, telling: Telling) {
         if telling.action == Action::Trigger && !steps.is_empty() {
-            // The time to acknowledge starts after quiet hours.
+            // The acknowledgement timeout starts when quiet hours end.
             let due = self.deliveries[before..].iter().map(|one| one.due).max().unwrap_or(telling.now);
             self.ladders.push(Ladder { steps, next: 0, due: due.saturating_add(ack_within) });
         }

@@ -1,24 +1,24 @@
 //! The wording of messages: a default for every event, and templates from the configuration.
 //!
-//! A template is text with names in braces, such as `{job}`; checking the configuration finds unknown ones.
+//! A template is text with placeholders such as `{job}`. Configuration checks reject unknown names.
 
 use crate::base::time::Timestamp;
 use crate::notify::event::{Action, Event, Outcome};
 use crate::notify::model::Audience;
 use crate::text::zone::Zone;
 
-/// Names for templates, in addition to `details.NAME`.
+/// Valid placeholder names, in addition to `details.NAME`.
 pub const NAMES: &[&str] =
     &["title", "text", "kind", "outcome", "severity", "job", "host", "key", "id", "time", "details", "began"];
 
-/// A custom wording.
+/// A custom message template.
 #[derive(Clone, Debug, Default)]
 pub struct Template {
-    /// The kinds of events; any if empty.
+    /// The event kinds to match; empty matches all.
     pub events: Vec<String>,
-    /// The outcomes; any if empty.
+    /// The outcomes to match; empty matches all.
     pub on: Vec<Outcome>,
-    /// The audience; any if none.
+    /// The audience to match; `None` matches all.
     pub audience: Option<Audience>,
     /// The subject, in one line.
     pub title: Option<String>,
@@ -30,7 +30,7 @@ pub struct Template {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Words {
     pub title: String,
-    /// Several lines; may be empty.
+    /// The body, which may be empty or span several lines.
     pub text: String,
 }
 
@@ -46,7 +46,8 @@ pub fn fault(text: &str) -> Option<String> {
     wrong
 }
 
-/// The wording for `event`; `trigger` reported the problem that it resolves, `others` says who else knows.
+/// Renders the message for `event`. `trigger` is the event that it resolves, if any, and `others` describes
+/// who else was notified.
 pub fn words(
     templates: &[Template],
     event: &Event,
@@ -98,7 +99,7 @@ fn value(name: &str, event: &Event, trigger: Option<&Event>, usual: &Words, zone
 }
 
 fn details(event: &Event) -> String {
-    // These are for monitors; where people need them, they are in a command.
+    // Omit the ids meant for monitors. Where a reader needs one, it appears in the suggested command.
     let facts =
         event.details.iter().filter(|(name, _)| !["run", "runbook_run", "step"].contains(&name.as_str()));
     facts.map(|(name, value)| format!("{name}: {value}\n")).collect()
@@ -154,7 +155,7 @@ fn lasted(from: Timestamp, until: Timestamp) -> String {
     }
 }
 
-/// Replaces every name by its value; `{{` is a brace, and an unclosed brace is ordinary text.
+/// Substitutes each placeholder. `{{` is a literal brace, and an unclosed brace is ordinary text.
 fn fill(template: &str, value: &mut dyn FnMut(&str) -> String) -> String {
     let mut filled = String::with_capacity(template.len());
     let mut rest = template;

@@ -27,7 +27,7 @@ const PLAN_MAX_BYTES: u64 = 256 << 20;
 #[serde(deny_unknown_fields)]
 pub struct Plan {
     pub schema: String,
-    /// Its hash: 64 hexadecimal digits.
+    /// The hash of `content`: 64 hexadecimal digits.
     pub id: String,
     /// Everything that determines what `apply` does.
     pub content: Content,
@@ -39,7 +39,7 @@ pub struct Plan {
 #[serde(deny_unknown_fields)]
 pub struct Content {
     pub name: String,
-    /// BLAKE3 of the plan file it was built from.
+    /// The BLAKE3 hash of the source plan file.
     pub file: String,
     pub tool: String,
     pub repository: String,
@@ -47,21 +47,21 @@ pub struct Content {
     pub target: Target,
     /// The number of steps that may run at once.
     pub parallel: usize,
-    /// The longest allowed time for the whole plan, in seconds.
+    /// Maximum duration of the whole plan, in seconds.
     pub rto_seconds: Option<u64>,
-    /// The greatest allowed age of its snapshots, in seconds.
+    /// Maximum age of the plan's snapshots, in seconds.
     pub rpo_seconds: Option<u64>,
-    /// The components, each after those that it needs.
+    /// The components, in dependency order.
     pub components: Vec<Part>,
-    /// The steps, each after those that it needs.
+    /// The steps, in dependency order.
     pub steps: Vec<Step>,
-    /// Commands that run at the end, even after a failure, each with its component, if it has one.
+    /// Commands that run at the end, even after a failure. Each is paired with its component, if any.
     pub cleanup: Vec<(Option<String>, CommandLine)>,
     /// The state of the target when the plan was built, which must still hold.
     pub expects: Expectations,
 }
 
-/// A snapshot, by its id.
+/// A snapshot name resolved to a fixed id.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Pinned {
@@ -75,22 +75,22 @@ pub struct Pinned {
 #[serde(deny_unknown_fields)]
 pub struct Target {
     pub kind: TargetKind,
-    /// The directory that becomes the root; absolute.
+    /// The absolute path of the directory that becomes the root.
     pub root: String,
     pub image: Option<Image>,
     /// Whether a sandbox is kept at the end.
     pub keep: bool,
-    /// Disks that are overwritten, and for each whether it may contain old data.
+    /// The disks to overwrite.
     pub disks: Vec<Disk>,
     /// Disks that are never written to.
     pub protect: Vec<DiskIdentity>,
 }
 
-/// A file with a sandbox's file system.
+/// An image file that holds a sandbox's file system.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Image {
-    /// Absolute.
+    /// An absolute path.
     pub path: String,
     pub size_bytes: u64,
 }
@@ -98,25 +98,25 @@ pub struct Image {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Disk {
-    /// Its name in actions, and its location.
+    /// The disk's location and the name by which actions refer to it.
     pub disk: TargetDisk,
-    /// The disk of the snapshot that it replaces.
+    /// The disk in the snapshot that this disk replaces.
     pub takes_place_of: DiskIdentity,
     pub wipe: bool,
 }
 
-/// A component, as the sum of its steps.
+/// A component of a built plan. Its steps are in `Content::steps`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Part {
     pub name: String,
-    /// Its kind, as in the plan file.
+    /// The component's kind, as written in the plan file.
     pub kind: String,
     pub group: Option<String>,
     pub needs: Vec<String>,
-    /// The longest allowed time until it is ready, in seconds from the beginning.
+    /// The deadline for the component to be ready, in seconds from the start of the run.
     pub rto_seconds: Option<u64>,
-    /// The greatest allowed age of its snapshot, in seconds.
+    /// Maximum age of the component's snapshot, in seconds.
     pub rpo_seconds: Option<u64>,
     pub snapshot: SnapshotId,
 }
@@ -124,23 +124,23 @@ pub struct Part {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Step {
-    /// Its id: the component, a slash, and a name within the component.
+    /// `COMPONENT/NAME`, where the name is unique within the component.
     pub id: String,
     pub component: String,
     pub title: String,
     pub snapshot: SnapshotId,
     pub work: Work,
-    /// Files of the snapshot that its commands read, mostly dumps.
+    /// Snapshot files that the step's commands read, mostly dumps.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reads: Option<Box<Reads>>,
     pub needs: Vec<String>,
-    /// Steps that must have ended before, even if they failed.
+    /// Steps that must finish first, whether or not they succeed.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
-    /// Consequences of its failure for other steps.
+    /// How a failure of this step affects the others.
     pub on_failure: OnFailure,
     pub retries: u32,
-    /// The wait before the first retry, in seconds; it doubles each time.
+    /// The delay before the first retry, in seconds; it doubles each time.
     pub retry_delay_seconds: u64,
 }
 
@@ -155,29 +155,29 @@ pub enum Work {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Files {
-    /// The directory of the snapshot that is restored to `to`; none if all goes to its original path.
+    /// The snapshot directory to restore to `to`; `None` if files keep their original paths.
     pub from: Option<String>,
     /// The directory below the target's root; `/` for the root itself.
     pub to: String,
-    /// Only what is at these paths of the snapshot; everything if empty.
+    /// Restore only these snapshot paths; empty means everything.
     pub paths: Vec<String>,
-    /// Only files that match these, in gitignore syntax; everything if empty.
+    /// Restore only files that match these gitignore patterns; empty means everything.
     pub include: Vec<String>,
-    /// Leave out files that match these, in gitignore syntax.
+    /// Skip files that match these gitignore patterns.
     pub exclude: Vec<String>,
     /// `never`, `if-changed` or `always`.
     pub overwrite: String,
-    /// Whether files that the snapshot does not have are deleted.
+    /// Whether to delete files that are not in the snapshot.
     pub delete: bool,
     /// `by-name`, `numeric` or `none`.
     pub owners: String,
     /// Whether devices, setuid and setgid bits and capabilities are left out.
     pub untrusted: bool,
     pub read_back: bool,
-    /// Only this share of the files; all if none.
+    /// Restore only this sample of the files; `None` means all.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sample: Option<Sample>,
-    /// The first thousand files that existed when the plan was built, differ, and are overwritten.
+    /// The first 1,000 existing files that differed at build time and will be overwritten.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub overwritten: Vec<String>,
     pub amount: Amount,
@@ -190,7 +190,7 @@ pub struct Files {
 pub struct Reads {
     pub paths: Vec<String>,
     pub amount: Amount,
-    /// The packs that contain them.
+    /// The packs that contain these files.
     pub packs: Vec<PackUse>,
 }
 
@@ -199,12 +199,12 @@ pub struct Reads {
 pub struct Amount {
     pub files: u64,
     pub entries: u64,
-    /// Those that overwrite an entry that existed when the plan was built.
+    /// Entries that overwrite something that existed when the plan was built.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub replaced: u64,
     pub bytes: u64,
     pub fetch_bytes: u64,
-    /// Requests for a range of a pack.
+    /// The number of range requests for packs.
     pub requests: u64,
 }
 
@@ -218,7 +218,7 @@ fn is_zero(number: &u64) -> bool {
 pub struct PackUse {
     pub pack: PackName,
     pub requests: u64,
-    /// Bytes of its plaintext.
+    /// Plaintext bytes read from the pack.
     pub bytes: u64,
 }
 
@@ -226,9 +226,9 @@ pub struct PackUse {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Expectations {
-    /// The programs that its commands run outside of the root, by name, with the hash of each.
+    /// The hash of each program that the plan runs outside the root, keyed by name.
     pub tools: BTreeMap<String, String>,
-    /// The overwritten disks: name, device node and size in bytes; nothing for an image still to be made.
+    /// The identity and size of each disk to overwrite, keyed by name. Images are not listed.
     pub disks: BTreeMap<String, DiskFound>,
     /// Whether the root existed, and whether it was empty.
     pub root: RootFound,
@@ -237,7 +237,6 @@ pub struct Expectations {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DiskFound {
-    /// Everything that distinguishes it from others.
     pub identity: DiskIdentity,
     pub size_bytes: u64,
 }
@@ -249,13 +248,13 @@ pub enum RootFound {
     #[default]
     Absent,
     Empty,
-    /// It was not empty.
+    /// The directory was not empty.
     Filled,
 }
 
 impl Content {
-    /// Whether the plan and its components meet `objective`. `time` returns the expected and the longest time
-    /// in seconds, for a component or, if none, for the whole plan.
+    /// Whether the plan and its components meet `objective`. `time` returns the expected and worst-case
+    /// seconds for a component or, given `None`, for the whole plan.
     pub fn verdicts(&self, objective: Objective, time: impl Fn(Option<&Part>) -> (f64, f64)) -> Vec<Verdict> {
         let limit = |rto, rpo| if objective == Objective::Rto { rto } else { rpo };
         let whole = (None, limit(self.rto_seconds, self.rpo_seconds));
@@ -302,7 +301,7 @@ impl Plan {
         atomic_write(path, &bytes).map_err(PlanError::Write)
     }
 
-    /// The beginning of its id, for display.
+    /// The abbreviated id, for display.
     pub fn short(&self) -> &str {
         &self.id[..12.min(self.id.len())]
     }
@@ -328,7 +327,7 @@ impl Step {
         }
     }
 
-    /// The first thousand files that existed when the plan was built, and are overwritten, and all databases.
+    /// The existing files that this step overwrites: the first 1,000, plus all databases.
     pub fn overwritten(&self) -> &[String] {
         match &self.work {
             Work::Files(files) => &files.overwritten,
@@ -337,7 +336,7 @@ impl Step {
         }
     }
 
-    /// The files of the snapshot that its commands read.
+    /// The snapshot files that this step's commands read.
     pub fn entries(&self) -> Vec<&str> {
         let Work::Action(action) = &self.work else { return Vec::new() };
         let Operation::Run { commands } = &action.operation else { return Vec::new() };
@@ -345,12 +344,12 @@ impl Step {
             Stdin::Entry(path) => Some(path.as_str()),
             _ => None,
         });
-        // A dump may be checked before it is loaded.
+        // Deduplicate, because a dump may be read twice: to check it and to load it.
         read.collect::<BTreeSet<&str>>().into_iter().collect()
     }
 }
 
-/// The hash of what will be done.
+/// The plan's id: the hash of `content`.
 pub fn id_of(content: &Content) -> Result<String, PlanError> {
     Ok(hex::encode(blake3::hash(&canonical(content)?).as_bytes()))
 }

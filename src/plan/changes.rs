@@ -1,4 +1,4 @@
-//! Lists the changes of a plan to a machine that is in use, for the person who has to confirm them.
+//! Lists the changes that a plan makes to a live machine, for the user to confirm.
 //!
 //! Disks are confirmed separately (`apply::disks`), and a sandbox needs no confirmation. Neither does
 //! restoring files to a directory where nothing is replaced or deleted, unless that is the running system.
@@ -10,7 +10,7 @@ use crate::plan::file::model::TargetKind;
 use crate::system::action::Stage;
 use crate::text::format::{count, counted, size};
 
-/// Most overwritten files named in the confirmation.
+/// Maximum overwritten files named in the confirmation.
 const NAMED_MAX: usize = 10;
 
 /// The changes, one per line; empty if no confirmation is needed.

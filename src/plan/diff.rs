@@ -7,7 +7,7 @@ use crate::plan::artefact::{Content, Step};
 use crate::plan::error::PlanError;
 
 pub const SCHEMA: &str = "lifeboat.plan-diff/1";
-/// The longest part of a value that is shown.
+/// Maximum characters of a value to show.
 const SHOWN_MAX: usize = 120;
 
 #[derive(Clone, Debug, PartialEq, Serialize)]

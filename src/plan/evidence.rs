@@ -1,10 +1,10 @@
-//! The signed copy of a run's record and journal in the repository, and its comparison with those here.
+//! Stores signed copies of run records and journals in the repository, and checks local files against them.
 //!
-//! At the end of each session of a run, its record and its journal, line by line, are stored as one object,
+//! At the end of each session, the run's record and journal are stored as one object,
 //! `evidence/plans/<run>/<session>`, signed by the restorer's key slot (`repo::evidence`). The journal's
-//! lines form a chain of hashes (`sys::journal`), and the record contains the last one. So any changed,
-//! missing or additional line is detected, here and in the repository; only somebody with a restorer's key
-//! can forge the history. If an object of others has a session's name, the session uses the next.
+//! lines form a hash chain (`sys::journal`), and the record contains the last hash. Any changed, missing or
+//! extra line is therefore detected, both locally and in the repository; only somebody with a restorer's key
+//! can forge the history. If a foreign object already has a session's number, the next number is used.
 
 use std::path::Path;
 
@@ -23,28 +23,28 @@ use crate::repo::open::Repository;
 use crate::store::key::Key;
 use crate::sys::journal::{self, Contents};
 
-/// The kind under which the repository stores runs of plans.
+/// The evidence kind under which plan runs are stored.
 const KIND: &str = "plans";
-/// How many names are tried if others have taken them.
+/// Maximum object names to try when names are already taken.
 const TRIES: u32 = 100;
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct Proof {
     /// The record of the run up to the end of this session.
     pub record: RunRecord,
-    /// The lines of its journal, without their line feeds.
+    /// The lines of the run's journal, without line feeds.
     pub journal: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Finding {
     pub run: String,
-    /// Contradictions, one per line; none if the record is as it was signed.
+    /// Discrepancies, one per line; empty if the record matches its signed copy.
     pub faults: Vec<String>,
-    /// Objects with invalid signatures beside the copies, which are not a fault of the run.
+    /// Notes on invalidly signed objects found next to the copies. They do not count against the run.
     pub remarks: Vec<String>,
     pub lines: u64,
-    /// The location of the signed copy; none if there is none.
+    /// The location of the signed copy, if any.
     pub evidence: Option<String>,
     pub signer: Option<String>,
     pub host: Option<String>,
@@ -54,9 +54,8 @@ pub struct Finding {
 /// The last signed copy of a run.
 #[derive(Debug, Default)]
 pub struct Last {
-    /// The copy; none if there is none.
     pub found: Option<Verified<Proof>>,
-    /// Later objects without a valid signature: the reason for each, beginning with its key.
+    /// One message for each later object without a valid signature, starting with the object's key.
     pub ignored: Vec<String>,
 }
 
@@ -70,9 +69,9 @@ fn place_of(run: &str) -> String {
     format!("{EVIDENCE_PREFIX}{KIND}/{run}/")
 }
 
-/// Signs a record and its journal, and writes the location to the record, even if it fails.
+/// Signs and stores a record and its journal. Sets `record.evidence` to the location, even on failure.
 ///
-/// Anybody who can write to the store may have taken the next name; then the one after it is used.
+/// Anybody who can write to the store may have taken the session's number. If so, the next is used.
 pub fn put(context: &Context<'_>, record: &mut RunRecord, lines: &[u8]) -> Result<(), EvidenceError> {
     let repository = context.indexed.repository();
     let keyring = repository.keyring();
@@ -95,7 +94,7 @@ pub fn put(context: &Context<'_>, record: &mut RunRecord, lines: &[u8]) -> Resul
     Err(EvidenceError::Encode { key: place_of(&record.run), what })
 }
 
-/// Whether an existing object can be skipped: it is untrusted, or an earlier session's that lost its name.
+/// Whether the object at `key` can be skipped: it is untrusted, or from a displaced earlier session.
 fn may_pass(repository: &Repository, key: &Key, sessions: u32) -> bool {
     match trusted(repository, key) {
         Ok(found) => found.record.body.record.sessions < sessions,
@@ -103,12 +102,12 @@ fn may_pass(repository: &Repository, key: &Key, sessions: u32) -> bool {
     }
 }
 
-/// A signed copy, if its key slot may restore, because applying a plan requires that.
+/// Reads a signed copy. The signer must be allowed to restore, as applying a plan requires.
 fn trusted(repository: &Repository, key: &Key) -> Result<Verified<Proof>, EvidenceError> {
     evidence::get_trusted(repository.client(), repository.keyring(), key, Role::Restorer)
 }
 
-/// The signed copy of the last session of a run, if there is any.
+/// The signed copy of a run's last session, if any.
 pub fn last(repository: &Repository, run: &str) -> Result<Last, EvidenceError> {
     let keys = evidence::list(repository.client(), &place_of(run))?;
     let is_ours = |key: &&Key| {
@@ -135,7 +134,7 @@ pub fn runs(repository: &Repository) -> Result<Vec<String>, EvidenceError> {
     evidence::names(repository.client(), &format!("{EVIDENCE_PREFIX}{KIND}/"))
 }
 
-/// Verifies that the files of `run`, here and in the repository, are unchanged.
+/// Verifies that the files of `run` are unchanged, both locally and in the repository.
 pub fn verify(state_dir: &Path, repository: &Repository, run: &str) -> Result<Finding, PlanError> {
     let mut finding = Finding { run: run.to_owned(), ..Finding::default() };
     let path = record::path_of(state_dir, run);
@@ -176,8 +175,8 @@ fn lost(key: &str, ignored: &[String]) -> String {
     }
 }
 
-/// Why the local record differs from that of the last signed copy, whose journal has `signed` lines. If the
-/// repository could not be reached at the end of a session, that is not tampering.
+/// Explains why the local record differs from the last signed copy, whose journal is `signed`. A session that
+/// went unsigned because the repository was unreachable is not described as tampering.
 fn differs(
     own: &RunRecord,
     found: &Verified<Proof>,
@@ -201,7 +200,7 @@ fn differs(
     }
 }
 
-/// The local record and journal; returns the journal's lines that the record covers.
+/// Checks the local journal against the record `own`. Returns the lines that the record covers.
 fn local(state_dir: &Path, own: &RunRecord, finding: &mut Finding) -> Option<Vec<u8>> {
     let away = record::path_of(state_dir, &own.run).with_extension("journal");
     let open = keep::open_journal(state_dir, &own.plan);
@@ -225,7 +224,7 @@ fn local(state_dir: &Path, own: &RunRecord, finding: &mut Finding) -> Option<Vec
     Some(lines.to_vec())
 }
 
-/// The lines up to the one with the hash `head`; all if none has it.
+/// The lines up to and including the one with hash `head`, or all lines if there is no match.
 fn up_to<'b>(bytes: &'b [u8], head: &str) -> &'b [u8] {
     let end = format!("\"{head}\"}}\n");
     let found = bytes.windows(end.len()).position(|window| window == end.as_bytes());
@@ -254,7 +253,7 @@ fn remote(found: &Verified<Proof>, finding: &mut Finding) -> Vec<u8> {
     bytes
 }
 
-/// Whether `record` matches the journal's `contents`.
+/// Lists the discrepancies between `record` and the journal's `contents`.
 fn compare(contents: &Contents, record: &RunRecord, place: &str) -> Vec<String> {
     let mut faults = Vec::new();
     if hex::encode(&contents.head) != record.journal {
@@ -268,7 +267,7 @@ fn compare(contents: &Contents, record: &RunRecord, place: &str) -> Vec<String> 
         faults.push(format!("the journal {place} is of the run {}", past.run));
     }
     for step in &record.steps {
-        // The reverse is no fault: steps whose effects end with the session are repeated in the next.
+        // A step may be done in the journal but not in the record: volatile steps are reset each session.
         let is_done = past.steps.get(&step.id).is_some_and(|known| known.done.is_some());
         if !is_done && step.is_done() {
             faults.push(format!(

@@ -1,4 +1,4 @@
-//! Plans for people: every step with its commands and times, and whether the objectives will be met.
+//! Human-readable plans: each step with its commands and times, and whether objectives will be met.
 
 use std::time::Duration;
 
@@ -11,10 +11,10 @@ use crate::system::action::{Action, Check, Fallback, Operation, Place};
 use crate::text::format;
 use crate::text::report::{Body, Report};
 
-/// The columns of a command that are shown: with the text before them, they fit on a printed page.
+/// Maximum columns of a command to show, so that the indented line fits on a printed page.
 const FOLDED_COLUMNS: usize = 90;
 
-/// The whole plan. Long commands are shortened, unless `whole`.
+/// A report of the entire plan. Long commands are truncated unless `whole` is set.
 pub fn report(plan: &Plan, whole: bool) -> Report {
     let (content, forecast) = (&plan.content, &plan.forecast);
     let mut report = Report::new(format!("Restore plan {}", content.name));
@@ -57,7 +57,7 @@ pub fn report(plan: &Plan, whole: bool) -> Report {
     report
 }
 
-/// The plan as a page. On paper, its lines need smaller type, and a component may fill several sheets.
+/// The plan as HTML. For printing, the font is smaller and a component may span several pages.
 pub fn html(plan: &Plan, whole: bool) -> String {
     let style = "pre{overflow-wrap:anywhere;break-inside:auto}h2{break-after:avoid}\
         @media print{pre{font-size:9.5px}table{font-size:11px}}</style>";
@@ -96,7 +96,7 @@ fn tree(plan: &Plan, part: &Part, whole: bool) -> Vec<String> {
     text
 }
 
-/// The first line of a script or a long list of words, with its total length.
+/// Truncates a script or long command to one line, and appends its total word count.
 fn folded(line: &str) -> String {
     let first = line.lines().next().unwrap_or_default();
     match first.char_indices().nth(FOLDED_COLUMNS) {
@@ -108,7 +108,7 @@ fn folded(line: &str) -> String {
     }
 }
 
-/// The packs that must be warmed up first, and the time needed for it.
+/// Describes the packs that must be warmed up first, and how long that takes.
 pub fn cold(forecast: &Forecast) -> String {
     let bytes = forecast.warm_up.iter().map(|pack| pack.bytes).sum();
     let packs = format::counted(forecast.warm_up.len() as u64, "pack", "packs");
@@ -129,7 +129,7 @@ pub fn estimate(estimate: &Estimate) -> String {
     format!("about {} ({range}{basis})", format::seconds(*expected_seconds))
 }
 
-/// Whether the objectives will be met, and every place without enough space, one per line.
+/// One line for each objective's verdict, and one for each location that lacks space.
 pub fn judgements(forecast: &Forecast) -> Vec<String> {
     let short = forecast.space.iter().filter(|space| !space.fits);
     forecast.verdicts.iter().map(verdict).chain(short.map(no_room)).collect()
@@ -162,7 +162,7 @@ fn no_room(space: &Space) -> String {
     format!("NO ROOM   {}", space.describe())
 }
 
-/// The lines of one step; commands begin with `$`.
+/// The lines that describe one step; commands begin with `$`.
 pub fn lines(step: &Step, root: &str) -> Vec<String> {
     match &step.work {
         Work::Files(files) => files_lines(files, root),

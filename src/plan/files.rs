@@ -51,7 +51,7 @@ pub fn make_directory(root: &str, files: &Files) -> SysResult<()> {
     Target::create(Path::new(root))?.make_dirs(&names).map(drop)
 }
 
-/// The options for restoring `files` from `indexed`, using about `memory_limit` bytes, if that is given.
+/// The options for restoring `files` from `indexed`, within roughly `memory_limit` bytes if set.
 pub fn options(
     root: &str,
     files: &Files,
@@ -83,7 +83,7 @@ pub fn options(
             ..OwnerPolicy::default()
         },
         untrusted: if files.untrusted { Distrust::Asked } else { Distrust::No },
-        // A sample is deleted after the comparison, so writing it to the disk durably would be a waste.
+        // A sample is deleted after the comparison, so there is no point in syncing it.
         sync: files.sample.is_none(),
         ..RestoreOptions::new(directory(root, files), state_dir)
     };
@@ -93,7 +93,7 @@ pub fn options(
     }
 }
 
-/// Settles who owns the files that a restore with `options` writes to the running system or another one.
+/// Sets the owner policy in `options` to suit the system installed at `root`.
 pub fn settle_owners(
     root: &str,
     source: &dyn Source,
@@ -104,9 +104,9 @@ pub fn settle_owners(
     owners_of(root, &mut options.owners, || has_accounts(source, origin, path))
 }
 
-/// Translates owners for an installed system at `root` that is not the running one: files belong to the
-/// accounts with the same names *there*, whose numbers may differ. If there are none, they belong to those of
-/// the running system, unless the snapshot `brings_accounts`.
+/// Maps owners for a system installed at `root` other than the running one. Files go to the accounts with the
+/// same names *in that system*, whose ids may differ. If it has no accounts, the running system's are used,
+/// unless the snapshot contains its own (`brings_accounts`).
 fn owners_of(root: &str, policy: &mut OwnerPolicy, brings_accounts: impl FnOnce() -> bool) -> SysResult<()> {
     if root == "/" || policy.mode != OwnerMode::ByName {
         return Ok(());
@@ -123,19 +123,19 @@ fn owners_of(root: &str, policy: &mut OwnerPolicy, brings_accounts: impl FnOnce(
     if users.is_empty() && !brings_accounts() {
         return Ok(());
     }
-    // Names that it does not know must not be looked up in the running system.
+    // Names unknown to the target system must not be looked up in the running system.
     *policy = OwnerPolicy { mode: OwnerMode::Numeric, users, groups };
     Ok(())
 }
 
-/// Name and number from a line of `passwd` or `group`.
+/// The name and numeric id from a line of `passwd` or `group`.
 fn numbered(line: &str) -> Option<(String, String)> {
     let mut fields = line.split(':');
     let (name, number) = (fields.next()?, fields.nth(1)?);
     (!name.is_empty() && number.parse::<u32>().is_ok()).then(|| (name.to_owned(), number.to_owned()))
 }
 
-/// The first files at the target that `plan` overwrites, and all databases among the others.
+/// The files that `plan` overwrites: the first `OVERWRITTEN_NAMED_MAX`, plus all databases.
 pub fn overwritten(plan: &RestorePlan, target: &Path) -> Vec<String> {
     let below = |path: Vec<u8>| {
         let path = target.join(OsStr::from_bytes(path.strip_prefix(b"/").unwrap_or(&path)));

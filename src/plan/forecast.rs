@@ -14,22 +14,22 @@ use crate::text::format;
 #[serde(deny_unknown_fields)]
 pub struct Forecast {
     pub time: Timestamp,
-    /// How long each step takes, by its id.
+    /// The estimated duration of each step, keyed by id.
     pub steps: BTreeMap<String, Estimate>,
-    /// The expected start and end of each step, by its id, in seconds from the beginning.
+    /// The expected start and end of each step, in seconds from the start of the run, keyed by id.
     pub timeline: BTreeMap<String, (f64, f64)>,
     pub total: Estimate,
-    /// Whether the objectives for time and age will be met.
+    /// Whether the recovery time and recovery point objectives will be met.
     pub verdicts: Vec<Verdict>,
     pub space: Vec<Space>,
     /// Packs in cold storage, which must be warmed up before they can be read.
     pub warm_up: Vec<WarmUp>,
-    /// The longest time that warming up takes at standard speed, in seconds; none if nothing is cold.
+    /// The worst-case warm-up time at standard speed, in seconds; `None` if nothing is cold.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub warm_up_seconds: Option<u64>,
-    /// Warnings for people to read before they agree.
+    /// Warnings to show the user before confirmation.
     pub warnings: Vec<String>,
-    /// Entries that will not be restored, or not exactly.
+    /// The number of entries that will be missing or not restored exactly.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub missing: u64,
     /// Missing entries lost to damage, each with its snapshot; only known right after building the plan.
@@ -48,13 +48,13 @@ fn is_zero(count: &u64) -> bool {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Estimate {
-    /// The shortest time to expect, in seconds.
+    /// The best-case time, in seconds.
     pub low_seconds: f64,
     /// The most likely time, in seconds.
     pub expected_seconds: f64,
-    /// The longest time to expect, in seconds.
+    /// The worst-case time, in seconds.
     pub high_seconds: f64,
-    /// The basis of the estimate, for people: "as the last 5 runs".
+    /// The human-readable basis of the estimate: "as the last 5 runs".
     pub basis: String,
 }
 
@@ -62,7 +62,7 @@ pub struct Estimate {
 #[serde(deny_unknown_fields)]
 pub struct Verdict {
     pub objective: Objective,
-    /// The component it is about; the whole plan if none.
+    /// The component that the verdict applies to; `None` for the whole plan.
     pub component: Option<String>,
     pub limit_seconds: u64,
     pub expected_seconds: f64,
@@ -80,19 +80,19 @@ pub enum Objective {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum State {
-    /// Even in the worst case.
+    /// Met even in the worst case.
     Met,
-    /// In the expected case, but not in the worst.
+    /// Met in the expected case, but not in the worst.
     AtRisk,
-    /// Not even in the expected case.
+    /// Missed even in the expected case.
     Missed,
 }
 
-/// The needed and the free space on a file system.
+/// The required and available space on a file system.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Space {
-    /// The directory, or the image's file.
+    /// The path of the directory or image file.
     pub place: String,
     pub needed_bytes: u64,
     pub free_bytes: u64,
@@ -103,7 +103,7 @@ pub struct Space {
 }
 
 impl Space {
-    /// Adds what another plan needs in the same place.
+    /// Adds another plan's requirements for the same location.
     pub fn add(&mut self, other: &Space) {
         self.needed_bytes += other.needed_bytes;
         self.needed_inodes += other.needed_inodes;

@@ -1,4 +1,4 @@
-//! Writes a commented plan file for a snapshot, which works without changes.
+//! Generates a commented, ready-to-use plan file for a snapshot.
 
 pub mod databases;
 
@@ -9,7 +9,7 @@ use crate::system::model::SystemState;
 use crate::system::model::storage::{Device, DeviceKind, Disk};
 use crate::system::rebuild::bare_metal::NEVER_RESTORED;
 
-/// Files that belong to the running machine, or to its packages, and are not restored over it.
+/// Files that belong to the running machine or its packages, and must not be overwritten.
 pub const CONVERGE_KEEPS: &[&str] = &[
     "/.lifeboat",
     "/dev/*",
@@ -137,7 +137,7 @@ fn machine(context: &Context<'_>) -> String {
                 "what differs on this hardware, initial RAM disk, boot loader",
             )
     } else {
-        // Packages create missing users, with any free numbers.
+        // Users come first, or packages would create the missing ones with arbitrary ids.
         component("users", None, "users and groups, with their numbers where those are free")
             + &component("packages", Some("users"), "repositories, packages, marks")
             + &component("services", Some("files"), "units enabled, disabled and masked as they were")
@@ -176,7 +176,7 @@ to = {name:?}
     text
 }
 
-/// Whether the disk belongs to the machine: fstab has it, or it is not mounted like removable media.
+/// Whether the disk belongs to the machine: it is in fstab, or mounted at a permanent location.
 fn is_own(state: &SystemState, disk: &str) -> bool {
     let storage = &state.storage;
     let passing = ["/run/", "/mnt", "/media"];

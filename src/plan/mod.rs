@@ -1,11 +1,11 @@
-//! Floor 7: restore plans: from a file that people write to a plan that can be reviewed, and its execution.
+//! Floor 7: restore plans. Turns a hand-written file into a reviewable plan, and executes it.
 //!
 //! `file` reads a plan file and finds every mistake in it; `init` writes one from a snapshot. `build` turns
 //! it into a built plan: ordered steps, pinned snapshots, the packs and bytes to read, and predicted times
 //! (`predict`). The built plan is data, and its id is its hash. Only `apply` acts: it keeps a journal, checks
 //! before it overwrites, continues after a crash, and leaves a record that improves the next prediction.
 //!
-//! Left out: actions for disks and databases (`system`), and printing and asking people (`cli`).
+//! Actions for disks and databases are in `system`; output and prompts are in `cli`.
 
 pub mod apply;
 pub mod artefact;

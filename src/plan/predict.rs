@@ -1,7 +1,7 @@
-//! Estimates how long steps will take: as long as in recent runs, or by their size if there are none.
+//! Estimates step durations from recent runs or, if there are none, from the amount of work.
 //!
-//! Restores differ in size, so a past run is compared with a standard machine, and recorded as how many times
-//! slower it was. The estimate is the median of the last few, and their range shows the uncertainty.
+//! Restores differ in size, so each past run is expressed as a slowdown relative to a reference machine. The
+//! estimate is the median of the last few slowdowns, and their range gives the uncertainty.
 
 use std::collections::BTreeMap;
 
@@ -12,12 +12,12 @@ use crate::plan::forecast::Estimate;
 use crate::plan::probe::Probe;
 use crate::system::action::Stage;
 
-/// Runs that count: only the newest, because machines change.
+/// How many recent runs are used. Older runs are ignored, because machines change.
 const NEWEST: usize = 5;
-/// The uncertainty factor of an estimate from a short measurement, and of one without any.
+/// Uncertainty factors for estimates made with and without a short measurement.
 const MEASURED_RANGE: f64 = 2.0;
 const UNKNOWN_RANGE: f64 = 5.0;
-/// The standard machine: bytes per second, and seconds for each entry and request.
+/// The reference machine: its throughput, and its cost in seconds per entry and per request.
 const BYTES_PER_SECOND: f64 = 150e6;
 const LOADED_BYTES_PER_SECOND: f64 = 20e6;
 const ENTRY_SECONDS: f64 = 60e-6;
@@ -28,10 +28,10 @@ const REQUEST_SECONDS: f64 = 1e-3;
 pub struct Observation {
     /// The kind of step, from [`method_of`].
     pub method: String,
-    /// The repository and the kind of target: times differ between them.
+    /// The repository and target kind, both of which affect timings.
     pub place: String,
     pub load: Load,
-    /// The machine's time, without waiting for people.
+    /// Execution time, excluding time spent waiting for the user.
     pub seconds: f64,
 }
 
@@ -45,13 +45,13 @@ pub struct Load {
     pub requests: u64,
 }
 
-/// The method of a step. Steps with the same method take equally long for the same amount of work.
+/// A step's timing category. Steps in one category are assumed to work at the same rate.
 pub fn method_of(step: &Step) -> String {
     match &step.work {
         Work::Files(_) => "files".to_owned(),
-        // `mkfs:/boot` is timed with every other mkfs.
+        // Group actions by id prefix, so that `mkfs:/boot` shares timings with every other mkfs.
         Work::Action(action) => match action.id.split_once(':') {
-            // Loading a dump depends on its size; starting the server and comparing do not.
+            // Load time depends on the dump's size, unlike starting the server or comparing.
             Some(("database", rest)) => match rest.split(':').nth(1) {
                 Some(what) => format!("database-{what}"),
                 None => "database".to_owned(),
@@ -59,7 +59,7 @@ pub fn method_of(step: &Step) -> String {
             // Installing packages takes minutes; marking them takes no time.
             Some(("converge", what)) => format!("converge-{what}"),
             Some((method, _)) => method.to_owned(),
-            // Commands from the plan file differ from each other; those of a rebuild are the same everywhere.
+            // Custom commands all differ, so each is timed separately. Rebuild actions are alike everywhere.
             None if action.stage == Stage::Custom => step.id.clone(),
             None => action.id.clone(),
         },
@@ -73,7 +73,7 @@ pub fn method_of(step: &Step) -> String {
     }
 }
 
-/// Seconds for `load` on the standard machine.
+/// The seconds that `load` takes on the reference machine.
 pub fn nominal(method: &str, load: Load) -> f64 {
     let start = match method {
         "files" | "verify-checksum" => 0.02,
@@ -92,8 +92,8 @@ pub fn nominal(method: &str, load: Load) -> f64 {
         + load.requests as f64 * REQUEST_SECONDS
 }
 
-/// Estimates the time for a step from the times in `seen`, oldest first. `measured` is how many times slower
-/// than the standard machine this one was in a short measurement; it is only used if there are no past runs.
+/// Estimates a step's duration from the timings in `seen`, oldest first. `measured` is this machine's
+/// slowdown against the reference machine in a short measurement; it is used only if there are no past runs.
 pub fn estimate(
     seen: &[Observation],
     method: &str,
@@ -123,14 +123,15 @@ pub fn estimate(
     Estimate { low_seconds: low * plain, expected_seconds: middle * plain, high_seconds: high * plain, basis }
 }
 
-/// Start and end of `steps` in seconds, `parallel` at once. Each step must come after those it needs.
+/// Simulates running `steps`, `parallel` at a time, and returns their start and end times in seconds. `steps`
+/// must be in dependency order.
 pub fn play(steps: &[Step], seconds: &[f64], parallel: usize) -> Vec<(f64, f64)> {
     let numbers: BTreeMap<&str, usize> =
         steps.iter().enumerate().map(|(number, step)| (step.id.as_str(), number)).collect();
     let mut times: Vec<Option<(f64, f64)>> = vec![None; steps.len()];
     let mut free = vec![0.0f64; parallel.max(1)];
     for _ in 0..steps.len() {
-        // Of the steps whose needs are done, the one that can begin first; in a tie, the plan's order.
+        // Pick the ready step that can start earliest, breaking ties by plan order.
         let ready = |number: usize| {
             let needs = steps[number]
                 .needs
@@ -155,7 +156,7 @@ pub fn play(steps: &[Step], seconds: &[f64], parallel: usize) -> Vec<(f64, f64)>
     times.into_iter().map(|time| time.unwrap_or((0.0, 0.0))).collect()
 }
 
-/// The time until the last step that `counts` is done, with steps running in parallel.
+/// The time until every step selected by `counts` is done, allowing for parallelism.
 pub fn total(
     steps: &[Step],
     estimates: &BTreeMap<String, Estimate>,

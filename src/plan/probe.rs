@@ -1,10 +1,10 @@
-//! Checks as data: conditions that must hold after a component was restored.
+//! Declarative checks: conditions that must hold after a component has been restored.
 
 use serde::{Deserialize, Serialize};
 
 use crate::system::action::CommandLine;
 
-/// A check, and for how long it is retried.
+/// A check with its retry timeout.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Verify {
@@ -20,14 +20,14 @@ pub enum Probe {
     /// A command succeeds, and its output has the expected text. Queries run in the database's client.
     Command {
         command: CommandLine,
-        /// The exact output, except for surrounding spaces.
+        /// The exact output, ignoring surrounding whitespace.
         expect: Option<String>,
         contains: Option<String>,
     },
-    /// A URL answers.
+    /// A URL returns the expected response.
     Http {
         url: String,
-        /// The status; any from 200 to 299 if none.
+        /// The expected status; `None` accepts any 2xx.
         status: Option<u16>,
         contains: Option<String>,
     },
@@ -37,9 +37,9 @@ pub enum Probe {
         contains: Option<String>,
         min_bytes: Option<u64>,
     },
-    /// Files equal those of the snapshot, byte for byte.
+    /// Files match the snapshot byte for byte.
     Checksum {
-        /// The paths of the snapshot that are compared.
+        /// The paths to compare.
         paths: Vec<Compared>,
         /// Paths to leave out, in gitignore syntax.
         exclude: Vec<String>,
@@ -50,12 +50,12 @@ pub enum Probe {
     },
 }
 
-/// A path of the snapshot, and where it is below the root.
+/// A snapshot path paired with its restored location.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Compared {
-    /// In the snapshot.
+    /// The path in the snapshot.
     pub from: String,
-    /// Below the root.
+    /// The path below the target root.
     pub to: String,
 }

@@ -11,7 +11,7 @@ use crate::sys::file::create_private_dir;
 /// The shortest accepted prefix of an id.
 const PREFIX_MIN: usize = 4;
 
-/// Stores a plan, and removes old ones with the same name; returns the ids of these.
+/// Stores a plan and prunes old plans with the same name. Returns the ids of the pruned plans.
 pub fn put(state_dir: &Path, plan: &Plan) -> Result<Vec<String>, PlanError> {
     let shelf = directory(state_dir);
     create_private_dir(&shelf).map_err(PlanError::Write)?;

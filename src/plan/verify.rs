@@ -1,4 +1,4 @@
-//! Checks that a plan still fits: its snapshots, its target and its programs must not have changed.
+//! Checks that a plan is still valid: its snapshots, target and programs must be unchanged.
 
 use crate::base::error_kind::chain;
 use crate::plan::apply::disks;
@@ -10,8 +10,8 @@ use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::{self, SnapshotError};
 use crate::system::action::Place;
 
-/// All changes since the plan was built, one per line; none if it still fits. `is_begun` means that a run has
-/// begun, which changes the target itself.
+/// Lists what has changed since the plan was built; empty if the plan is still valid. If a run has started
+/// (`is_begun`), the target is not checked, because the run itself changes it.
 pub fn changes(plan: &Plan, indexed: &IndexedRepository, is_begun: bool) -> Result<Vec<String>, PlanError> {
     let content = &plan.content;
     let repository = indexed.repository();
@@ -67,7 +67,7 @@ fn target(plan: &Plan, changes: &mut Vec<String>) -> Result<(), PlanError> {
         RootFound::Empty => "was empty",
         RootFound::Filled => "held something",
     };
-    // A running system changes all the time, but an empty directory should stay empty.
+    // A running system changes all the time, but any other root should be as it was at build time.
     if was != is && content.target.kind != TargetKind::RunningSystem {
         changes.push(format!(
             "{} {} when it was built, and now it {}",

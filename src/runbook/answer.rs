@@ -1,8 +1,8 @@
-//! People's answers to a run: how they arrive, and which of them are valid.
+//! Delivers people's answers to a run, and validates them.
 //!
-//! Every answer arrives as a file in the run's inbox, whether it came from the command line, by a link, at
-//! the terminal, or through the repository. The sender only writes the file; the run reads it and records it
-//! in its journal. So the run need not be active when somebody answers.
+//! Every answer arrives as a file in the run's inbox, whether it came from the command line, a link, the
+//! terminal or the repository. The sender only writes the file; the run reads it and records it in its
+//! journal. The run therefore need not be active when somebody answers.
 
 use std::io::{Error, ErrorKind};
 use std::path::{Path, PathBuf};
@@ -21,7 +21,7 @@ const ANSWER_MAX_BYTES: u64 = 256 << 10;
 pub const NOTE_MAX_CHARS: usize = 16_384;
 
 impl Answer {
-    /// A new answer with its own id.
+    /// A new answer with a random id.
     pub fn new(step: &str, deed: Deed, by: &str, via: &str, time: Timestamp) -> Self {
         Self {
             id: hex::encode(&random_bytes::<8>()),
@@ -38,7 +38,7 @@ impl Answer {
     }
 }
 
-/// Whether `id` is a valid id for an answer: it becomes the name of a file and of an object.
+/// Whether `id` is a valid answer id. Ids are used in file names and object keys.
 pub fn is_answer_id(id: &str) -> bool {
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_".contains(&byte);
     (1..=128).contains(&id.len()) && id.bytes().all(is_plain)
@@ -69,7 +69,7 @@ pub fn read_inbox(inbox: &Path) -> Vec<(PathBuf, Answer)> {
     answers
 }
 
-/// The path of the waiting step with the path or id `name`.
+/// Resolves `name`, a step path or an unambiguous step id, to a step path.
 pub fn find_step(state: &RunState, name: &str) -> Option<String> {
     if state.steps.contains_key(name) {
         return Some(name.to_owned());

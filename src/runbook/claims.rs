@@ -1,11 +1,12 @@
 //! Claims in the repository, which prevent two operators from running the same runbook at the same time.
 //!
-//! The last valid claim, `evidence/claims/<runbook>/<8 digits>`, says who is running the runbook. Hosts
-//! compete by creating the next one: the second finds the name taken.
+//! The last valid claim, `evidence/claims/<runbook>/<8 digits>`, says who is running the runbook. Hosts race
+//! to create the next claim, and the loser finds the name taken.
 //!
-//! Anybody with write access to the store can put objects there, but this must not prevent a recovery. So a
-//! claim is only valid if a maintainer or restorer signed it, because runs need such a key, and if its number
-//! follows the others. Invalid claims are skipped and reported. An operator can override a valid claim.
+//! Anybody with write access to the store can put objects there, but that must not block a recovery. A claim
+//! is therefore valid only if its number follows the others and it was signed by a maintainer or restorer,
+//! the roles that can start runs. Invalid claims are skipped and reported. An operator can override a valid
+//! claim.
 
 use std::iter;
 
@@ -19,19 +20,19 @@ use crate::runbook::evidence::{Archive, number_of};
 use crate::store::key::Key;
 use crate::sys::parallel;
 
-/// Most missing numbers in a row: a claim far beyond the others would leave no number for the next.
+/// Maximum gap between claim numbers. Without a limit, one claim could use up the number range.
 const GAP_MAX: u64 = 100;
 const NUMBER_MAX: u64 = 99_999_999;
-/// How often another number is tried because an invalid claim has taken the name.
+/// Maximum numbers to try when invalid claims have taken the names.
 const TRIES: u32 = 100;
-/// Claims fetched at once: after many invalid ones, the last valid one may be far back.
+/// Claims fetched concurrently, since the last valid claim may lie behind many invalid ones.
 const AT_ONCE: usize = 16;
 
 /// The claim of a run on its runbook.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Claim {
     pub run: String,
-    /// The person who runs it.
+    /// The person running the runbook.
     pub operator: String,
     pub host: String,
     /// Whether the run has ended, so that the runbook is free.
@@ -41,15 +42,15 @@ pub struct Claim {
 /// The state of the claims on a runbook.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Standing {
-    /// The last consecutive number; 0 if there is none.
+    /// The highest claim number in sequence; 0 if there are no claims.
     pub number: u64,
     /// The last valid claim.
     pub claim: Option<Claim>,
-    /// Invalid objects: the reason for each, with its key; only the first few.
+    /// Messages about the first few invalid objects, each with the key and the reason.
     pub ignored: Vec<String>,
 }
 
-/// A runbook claimed by us.
+/// The result of successfully claiming a runbook.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Claimed {
     /// The claim of another run or host that was overridden.
@@ -74,7 +75,7 @@ impl Archive {
             following.push(key);
         }
         following.reverse();
-        // Usually, the last one is valid.
+        // Try the newest claim on its own first, as it is usually valid.
         let (last, earlier) = following.split_at(following.len().min(1));
         'found: for keys in iter::once(last).chain(earlier.chunks(AT_ONCE)) {
             for claim in self.trusted_claims(keys) {
@@ -92,18 +93,18 @@ impl Archive {
         Ok(standing)
     }
 
-    /// These claims, fetched at the same time.
+    /// Fetches and verifies the claims at `keys` concurrently.
     fn trusted_claims(&self, keys: &[&Key]) -> Vec<Result<Claim, EvidenceError>> {
         parallel::map(AT_ONCE, keys, |key| self.trusted_claim(key))
     }
 
-    /// A claim that was signed by a key slot with the right to run runbooks.
+    /// Fetches a claim, requiring a signature from a key slot that may run runbooks.
     fn trusted_claim(&self, key: &Key) -> Result<Claim, EvidenceError> {
         let found = evidence::get_trusted(&self.client, &self.keyring, key, Role::Maintainer)?;
         Ok(found.record.body)
     }
 
-    /// Claims a runbook for a run; fails while another run has it, unless that claim is overridden.
+    /// Claims a runbook for a run. Fails if another run holds the claim, unless `pass_over` is set.
     pub fn claim(
         &self,
         runbook: &str,
@@ -124,7 +125,7 @@ impl Archive {
             let key = claim_key(runbook, number)?;
             match self.put(&key, Audience::Everyone, time, claim) {
                 Ok(()) => return Ok(Claimed { passed_over: present, ignored }),
-                // An invalid claim does not block anybody: the next name is tried.
+                // An invalid claim must not block anybody, so try the next number.
                 Err(EvidenceError::Taken { .. }) if self.trusted_claim(&key).is_err() => {}
                 Err(EvidenceError::Taken { .. }) => {
                     let what = format!(
@@ -148,7 +149,7 @@ impl Archive {
             };
             let key = claim_key(runbook, standing.number)?;
             match self.put(&key, Audience::Everyone, time, &Claim { released: true, ..present }) {
-                // If somebody else has claimed it since, nothing is to be released; else try another name.
+                // Look again: either somebody else now holds the claim, or the next number must be tried.
                 Err(EvidenceError::Taken { .. }) => {}
                 result => return result,
             }

@@ -1,4 +1,4 @@
-//! Errors of runbooks and runs, each naming the one concerned.
+//! Errors of runbooks and runs. Each names the runbook or run concerned.
 
 use std::path::PathBuf;
 
@@ -21,10 +21,10 @@ pub enum RunbookError {
     NoRun { spec: String },
     #[error("{spec:?} fits several runs: {}", runs.join(", "))]
     Ambiguous { spec: String, runs: Vec<String> },
-    /// Another process or person is running it.
+    /// Another process or person is running the runbook.
     #[error("{what}")]
     Busy {
-        /// Who it is, and what to do.
+        /// A message that says who is running it and what to do.
         what: String,
     },
     #[error("run {run} has ended: {how}")]
@@ -32,13 +32,13 @@ pub enum RunbookError {
     /// The journal cannot be used, or was tampered with.
     #[error(transparent)]
     Journal(#[from] JournalError),
-    /// The journal is intact, but does not belong to a run.
+    /// The journal is intact, but does not describe a valid run.
     #[error("the journal of run {run} is invalid: {what}")]
     Record { run: String, what: String },
     /// The repository cannot be used.
     #[error(transparent)]
     Evidence(#[from] EvidenceError),
-    /// This machine's own files cannot be used.
+    /// A local file cannot be used.
     #[error(transparent)]
     Sys(#[from] SysError),
     /// The server cannot start.

@@ -1,5 +1,5 @@
-//! A run's copy in the repository: its journal, which survives the loss of the site, and answers from people
-//! who cannot reach this machine.
+//! A run's data in the repository: a copy of its journal that survives the loss of the site, and answers from
+//! people who cannot reach this machine.
 //!
 //! - `evidence/runs/<run>/journal-<8 digits>`: exact lines of the journal, starting with the line of that
 //!   number, signed by a maintainer or restorer. If another host has taken over the run, it has already used
@@ -26,10 +26,10 @@ use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::sys::journal;
 
-/// Most bytes of lines in one object, unless a single line is longer.
+/// Maximum journal bytes per object, unless a single line is longer.
 const PART_MAX_BYTES: usize = 1 << 20;
 
-/// Exact lines of a journal.
+/// A verbatim range of journal lines.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Part {
     pub first: u64,
@@ -40,18 +40,17 @@ pub struct Part {
 /// The copy of a run's journal in the repository.
 #[derive(Clone, Debug)]
 pub struct Fetched {
-    /// Its exact lines.
+    /// The journal's lines, verbatim.
     pub lines: Vec<u8>,
-    /// The signer of its beginning, which contains the texts of the runbooks.
+    /// The signer of the first part, which contains the runbooks' source text.
     pub signer: Certificate,
-    /// Invalid objects: the reason for each, with its key; only the first few.
+    /// Messages about the first few invalid objects, each with the key and the reason.
     pub ignored: Vec<String>,
 }
 
-/// A repository, and the host in whose name records are written there.
+/// A repository handle that writes records on behalf of one host.
 #[derive(Clone)]
 pub struct Archive {
-    /// The store.
     pub client: Client,
     pub keyring: Keyring,
     pub host: String,
@@ -64,7 +63,7 @@ pub fn number_of(name: &str) -> Option<u64> {
 }
 
 impl Archive {
-    /// Writes a record if its key is free.
+    /// Writes a record, failing if the key already exists.
     pub fn put<T: Serialize>(
         &self,
         key: &Key,
@@ -87,7 +86,7 @@ impl Archive {
         evidence::names(&self.client, &format!("{EVIDENCE_PREFIX}runs/"))
     }
 
-    /// A part of a journal. Runs need at least a maintainer's slot, so one signed by a writer is invalid.
+    /// Reads one part of a journal. Runs need at least a maintainer's slot, so a writer's part is invalid.
     fn part(&self, key: &Key) -> Result<Verified<Part>, EvidenceError> {
         evidence::get_trusted(&self.client, &self.keyring, key, Role::Maintainer)
     }
@@ -98,9 +97,8 @@ impl Archive {
         let (mut next, mut signer) = (0, None);
         for (number, key) in self.parts(run)? {
             let found = match self.part(&key) {
-                // An object from somebody without the right must not prevent others from reading the rest. If
-                // it has replaced a part of the journal, the next part does not continue the previous one;
-                // after the last part, it is only reported.
+                // An unauthorised object must not make the rest unreadable. If it replaced a real part, the
+                // gap is detected at the next part. If it comes after the last part, it is only reported.
                 Err(error) if error.proves_nothing() => {
                     ignored.push(error.to_string());
                     continue;
@@ -125,20 +123,20 @@ impl Archive {
         Ok(Fetched { lines: bytes, signer, ignored })
     }
 
-    /// Stores an answer for a run, on whichever machine that runs.
+    /// Stores an answer, to be collected by whichever machine is executing the run.
     pub fn answer(&self, run: &str, answer: &Answer) -> Result<(), EvidenceError> {
         let key = evidence::key(EVIDENCE_PREFIX, &["runs", run, &format!("answer-{}", answer.id)])?;
         self.put(&key, Audience::Everyone, answer.time, answer)
     }
 }
 
-/// Copies a run's journal to the repository, and people's answers from there.
+/// Uploads a run's journal to the repository, and downloads people's answers.
 pub struct Courier {
     archive: Archive,
     run: String,
     journal: PathBuf,
     inbox: PathBuf,
-    /// The number of lines in the repository; none if that is still unknown.
+    /// The number of journal lines in the repository; `None` if not yet known.
     copied: Option<u64>,
     /// Answers that were already fetched.
     seen: std::collections::BTreeSet<Key>,
@@ -156,11 +154,11 @@ impl Courier {
         }
     }
 
-    /// Copies complete lines that the repository lacks. `Taken`: another host writes the same run.
+    /// Uploads complete lines that the repository lacks. Fails with `Taken` if another host has the run.
     pub fn copy(&mut self, time: Timestamp) -> Result<u64, EvidenceError> {
         let bytes = std::fs::read(&self.journal).unwrap_or_default();
         let whole = bytes.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
-        // A journal is JSON, so it is UTF-8; anything else is not a line of it.
+        // A journal is JSON, so anything that is not UTF-8 is not a journal.
         let lines: Vec<&str> = std::str::from_utf8(&bytes[..whole]).unwrap_or_default().lines().collect();
         let mut copied = match self.copied {
             Some(copied) => copied,
@@ -191,9 +189,9 @@ impl Courier {
         Ok(copied)
     }
 
-    /// The number of `lines` that an existing part has. It may be our own, if the store's answer was lost.
-    /// Only a different continuation, signed by a maintainer or restorer, proves that another host has the
-    /// run.
+    /// How many of `lines` an existing part contains. The part may be our own, if the store's response was
+    /// lost. Only a different continuation, signed by a maintainer or restorer, proves that another host has
+    /// the run.
     fn present(&self, found: &Verified<Part>, lines: &[&str]) -> Result<u64, EvidenceError> {
         let key = &found.record.key;
         let there = &found.record.body.lines;
@@ -204,7 +202,7 @@ impl Courier {
         if found.record.host != self.archive.host || self.is_claimed_by_another()? {
             return Err(EvidenceError::Taken { key: key.clone() });
         }
-        // A machine that lost its last lines in a power failure writes different ones instead.
+        // This happens if a machine lost its last lines in a power failure and then wrote different ones.
         let what = "it differs from the journal on this machine".to_owned();
         Err(EvidenceError::Damaged { key: key.clone(), what })
     }
@@ -232,7 +230,7 @@ impl Courier {
         Ok(0)
     }
 
-    /// Fetches new answers. One that cannot be read does not block the others, and is tried again later.
+    /// Fetches new answers. An unreadable answer does not block the others, and is retried later.
     pub fn collect(&mut self) -> Result<usize, RunbookError> {
         let prefix = format!("{EVIDENCE_PREFIX}runs/{}/", self.run);
         let (mut count, mut unread) = (0, None);
@@ -241,7 +239,7 @@ impl Courier {
                 continue;
             }
             match evidence::get::<Answer>(&self.archive.client, &self.archive.keyring, &key) {
-                // The id becomes a file's name and prevents duplicates, so it must match the object's key.
+                // The id is used as a file name and for deduplication, so it must match the object's key.
                 Ok(found) if key.split().1.strip_prefix("answer-") != Some(&found.record.body.id) => {}
                 Ok(found) if !is_answer_id(&found.record.body.id) => {}
                 Ok(found) => {

@@ -1,8 +1,9 @@
-//! Expressions in texts (`{{ … }}`) and conditions (`when`): minijinja, strict and with limited time.
+//! Templates (`{{ … }}`) and conditions (`when`), evaluated by minijinja in strict mode with a fuel limit.
 //!
-//! Nothing is ever inserted into a shell command: templates fill single arguments, and scripts get variables.
-//! All possible names are known in advance: `inputs.NAME`, `vars.NAME`, `steps.ID.FIELD` and `run.FIELD`.
-//! Lint checks every reference, and a missing value is an error, not an empty text.
+//! Nothing is ever interpolated into a shell command: templates fill single arguments, and scripts get
+//! environment variables. All possible names are known in advance: `inputs.NAME`, `vars.NAME`,
+//! `steps.ID.FIELD` and `run.FIELD`. Lint checks every reference, and a missing value is an error rather than
+//! an empty string.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -12,24 +13,24 @@ use minijinja::value::Serde;
 use minijinja::{AutoEscape, Environment, UndefinedBehavior};
 use serde_json::Value;
 
-/// Most instructions for one evaluation.
+/// Maximum instructions per evaluation.
 const FUEL: u64 = 20_000;
-/// Longest result of one template, in bytes.
+/// Maximum size of a rendered template, in bytes.
 pub const TEXT_MAX_BYTES: usize = 1 << 20;
 
-/// A text in which `{{ … }}` is filled in.
+/// A string with `{{ … }}` placeholders.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Template {
     pub text: String,
-    /// Its position in the runbook's file, in bytes.
+    /// The template's byte range in the runbook file.
     pub span: Range<usize>,
 }
 
-/// A condition that is true or false.
+/// A boolean expression.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Expression {
     pub text: String,
-    /// Its position in the runbook's file, in bytes.
+    /// The expression's byte range in the runbook file.
     pub span: Range<usize>,
 }
 
@@ -78,12 +79,12 @@ fn references(names: impl IntoIterator<Item = String>) -> BTreeSet<Reference> {
 }
 
 impl Template {
-    /// A text from this program rather than from a file.
+    /// A template with no position in a file.
     pub fn of(text: impl Into<String>) -> Self {
         Self { text: text.into(), span: 0..0 }
     }
 
-    /// Whether it has no placeholders.
+    /// Whether the template has no placeholders.
     pub fn is_plain(&self) -> bool {
         !self.text.contains("{{") && !self.text.contains("{%") && !self.text.contains("{#")
     }
@@ -119,7 +120,7 @@ impl Template {
         })
     }
 
-    /// Every name that it contains.
+    /// Every name that the template refers to.
     pub fn references(&self) -> Result<BTreeSet<Reference>, String> {
         if self.is_plain() {
             return Ok(BTreeSet::new());
@@ -132,7 +133,7 @@ impl Template {
 }
 
 impl Expression {
-    /// Whether it is true in `scope`. Any result other than `true` and `false` is an error.
+    /// Evaluates the expression in `scope`. A non-boolean result is an error.
     pub fn holds(&self, scope: &Value) -> Result<bool, String> {
         let environment = environment();
         let fail = |source: minijinja::Error| error(&self.text, &source);
@@ -142,7 +143,7 @@ impl Expression {
             .map_err(|_| refuse(&self.text, format!("is neither true nor false but {value}")))
     }
 
-    /// Every name that it contains.
+    /// Every name that the expression refers to.
     pub fn references(&self) -> Result<BTreeSet<Reference>, String> {
         let environment = environment();
         let compiled =
@@ -150,7 +151,7 @@ impl Expression {
         Ok(references(compiled.undeclared_variables(true)))
     }
 
-    /// Its constant value, if it contains no names.
+    /// The expression's constant value, if it refers to no names.
     pub fn constant(&self) -> Option<bool> {
         let is_constant = self.references().is_ok_and(|references| references.is_empty());
         if is_constant { self.holds(&Value::Null).ok() } else { None }

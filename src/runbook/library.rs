@@ -1,9 +1,10 @@
 //! Finds runbooks: local files next to the configuration, and published ones in the repository.
 //!
-//! A runbook makes this machine run commands. So a file that others can write is refused, like such a
-//! configuration, and a runbook from a repository must be signed by a restorer.
+//! A runbook makes this machine run commands. A world-writable runbook is therefore rejected, just like a
+//! world-writable configuration, and a runbook from a repository must be signed by a restorer.
 //!
-//! Hosts publish other files too, such as their configuration, as `FILE@HOST`, which names no runbook.
+//! Hosts also publish other files, such as their configuration, as `FILE@HOST`, which is never a valid
+//! runbook name.
 
 use std::collections::BTreeMap;
 use std::os::unix::fs::MetadataExt as _;
@@ -27,21 +28,21 @@ use crate::sys::file::read_bounded;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Published {
     pub name: String,
-    /// Its version, from 1.
+    /// The version number, counted from 1.
     pub version: u64,
     pub text: String,
 }
 
-/// A published runbook, and its signer.
+/// A published runbook with its signer.
 #[derive(Clone, Debug)]
 pub struct Fetched {
     pub published: Published,
-    /// The label of the key slot that signed it.
+    /// The label of the signing key slot.
     pub signer: String,
     pub time: Timestamp,
 }
 
-/// Whether `name` is valid for a runbook: it becomes the name of a file and of an object.
+/// Whether `name` is a valid runbook name. Names are used in file names and object keys.
 pub fn is_runbook_name(name: &str) -> bool {
     name.len() <= 64
         && name.starts_with(|first: char| first.is_ascii_lowercase())
@@ -62,7 +63,7 @@ pub fn files(dir: &Path) -> Vec<(String, PathBuf)> {
     files
 }
 
-/// The text of a runbook's file.
+/// Reads a runbook file, rejecting it if it is world-writable.
 pub fn load(path: &Path) -> Result<String, RunbookError> {
     let refuse = |why: &str| RunbookError::File { path: path.to_owned(), why: why.to_owned() };
     let bytes = read_bounded(path, FILE_MAX_BYTES)?;
@@ -73,12 +74,12 @@ pub fn load(path: &Path) -> Result<String, RunbookError> {
     String::from_utf8(bytes).map_err(|_| refuse("is not UTF-8 text"))
 }
 
-/// The texts of all readable runbooks in a directory.
+/// The source of every readable runbook in a directory.
 pub fn texts(dir: &Path) -> BTreeMap<String, String> {
     files(dir).into_iter().filter_map(|(name, path)| Some((name, load(&path).ok()?))).collect()
 }
 
-/// The text of the runbook `name` and of all nested ones.
+/// The source of the runbook `name` and of every runbook nested in it.
 pub fn closure(name: &str, dir: &Path) -> Result<BTreeMap<String, String>, RunbookError> {
     let known = texts(dir);
     let mut found = BTreeMap::new();
@@ -110,14 +111,14 @@ pub fn published_names(client: &Client) -> Result<Vec<String>, EvidenceError> {
     Ok(evidence::names(client, RUNBOOKS_PREFIX)?.into_iter().filter(|name| is_runbook_name(name)).collect())
 }
 
-/// The hosts' own files in a repository, with their hosts.
+/// The files that hosts have published to a repository, as `(file, host)` pairs.
 pub fn published_files(client: &Client) -> Result<Vec<(String, String)>, EvidenceError> {
     let split = |name: String| name.split_once('@').map(|(file, host)| (file.to_owned(), host.to_owned()));
     Ok(evidence::names(client, RUNBOOKS_PREFIX)?.into_iter().filter_map(split).collect())
 }
 
-/// Publishes a runbook as its next version; returns that version, or the present one if the text has not
-/// changed. This machine remembers the version, so that `check` notices if it is deleted.
+/// Publishes a runbook as a new version, unless its text is unchanged. Returns the version and whether it is
+/// new. This machine remembers the version, so that `check` notices if it is deleted.
 pub fn publish(
     repository: &Repository,
     host: &str,
@@ -126,7 +127,7 @@ pub fn publish(
     time: Timestamp,
 ) -> Result<(u64, bool), EvidenceError> {
     let published = store(repository.client(), repository.keyring(), host, name, text, time)?;
-    // Without the note, `check` misses the object only once it has seen it.
+    // Best effort: without the note, `check` detects a deletion only after it has seen the object.
     let _ = noted::note(&repository.history_dir(), [key_of(name, published.0)?.to_string()]);
     Ok(published)
 }
@@ -155,7 +156,7 @@ fn key_of(name: &str, version: u64) -> Result<Key, EvidenceError> {
     evidence::key(RUNBOOKS_PREFIX, &[name, &format!("{version:08}")])
 }
 
-/// The first of `texts` that is not trusted: it equals neither a file in `dir` nor a published version.
+/// The first untrusted runbook in `texts`: it matches neither a file in `dir` nor a published version.
 pub fn unknown<'a>(
     texts: &'a BTreeMap<String, String>,
     dir: Option<&Path>,

@@ -1,4 +1,4 @@
-//! Links by which people answer: each allows one person one action on one step, for a limited time.
+//! Answer links. Each lets one person take one action on one step, for a limited time.
 //!
 //! A link contains the allowed action, authenticated (HMAC-SHA256) with a key that never leaves this machine.
 //! It works only once: it contains the id of its answer, and a run accepts each answer once.
@@ -21,21 +21,21 @@ use crate::sys::file::{create_private, create_private_dir, read_bounded};
 
 const TOKEN_MAX_BYTES: usize = 4096;
 const KEY_BYTES: usize = 32;
-/// How often a key file is read that another process may be writing.
+/// How many times to try reading a key file that another process may be writing.
 const KEY_TRIES: u32 = 10;
 
-/// The action that a link allows. One that approves may refuse instead.
+/// The action that a link allows. An approval link can also be used to refuse.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Grant {
     pub run: String,
     pub step: String,
     pub deed: Deed,
-    /// The option, for a choice.
+    /// The selected option, if the step is a choice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
     /// The person to whom the link belongs.
     pub who: String,
-    /// Its expiry, in seconds since 1970.
+    /// When the link expires, in seconds since 1970.
     pub expires: i64,
     pub id: String,
 }
@@ -43,17 +43,16 @@ pub struct Grant {
 /// A link that cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LinkError {
-    /// It was not made with this machine's key.
+    /// The link was not signed with this machine's key.
     #[error("this link was not made on this machine, or was altered")]
     Forged,
-    /// It has expired.
     #[error("this link has expired")]
     Expired,
 }
 
 /// Reads the key from the file at `path`. An incomplete key, which could be guessed, is rejected.
 fn read_key(path: &Path) -> Result<[u8; KEY_BYTES], SysError> {
-    // Another process may be writing it right now.
+    // Retry, as another process may still be writing the file.
     for _ in 1..KEY_TRIES {
         if let Ok(key) = read_bounded(path, 64)?.try_into() {
             return Ok(key);
@@ -85,7 +84,7 @@ impl Links {
         let path = dir.join("links.key");
         if !path.exists() {
             let made = create_private(&path, random_secret().expose());
-            // Another process may have created it at the same moment.
+            // Another process may have created the key at the same moment.
             if made.is_err() && !path.exists() {
                 made?;
             }
@@ -93,7 +92,7 @@ impl Links {
         Ok(Self { key: hmac::Key::new(hmac::HMAC_SHA256, &read_key(&path)?) })
     }
 
-    /// A new grant with its own id.
+    /// A new grant with a random id.
     pub fn grant(run: &str, step: &str, deed: Deed, who: &str, expires: i64) -> Grant {
         Grant {
             run: run.to_owned(),

@@ -1,9 +1,10 @@
-//! Floor 7: runbooks: the ordered steps that people and machines take in a disaster, and runs of them.
+//! Floor 7: defines and executes runbooks, the ordered steps people and machines take in a disaster.
 //!
-//! A file is read (`read`) into values (`model`) and checked (`lint`). The journal of a run (`record`)
-//! determines its state (`state`); `engine` executes it, and records each action before and after. People's
-//! answers (`answer`) arrive as files. `services` is what a run needs from above. `evidence` copies the
-//! journal to the repository, and answers from there; `claims` records there who is running a runbook.
+//! A file is parsed (`read`) into a data model (`model`) and checked (`lint`). A run's journal (`record`)
+//! determines its state (`state`). `engine` executes the run, and records the start and result of each
+//! action. People's answers (`answer`) arrive as files. `services` defines what a run needs from higher
+//! layers. `evidence` uploads the journal to the repository and downloads answers; `claims` records in the
+//! repository who is running a runbook.
 
 pub mod answer;
 pub mod claims;

@@ -1,11 +1,11 @@
-//! Orders steps by phase, then by their needs, then by their position in the file.
+//! Orders steps by phase, then by dependency, then by position in the file.
 
 use std::collections::BTreeSet;
 
 use crate::base::order::by_need;
 use crate::runbook::model::Step;
 
-/// The steps of one list in order, without `handlers`; the error has the ids of a cycle.
+/// Sorts one list of steps, omitting `handlers`. The error lists the ids in a dependency cycle.
 pub fn order<'a>(steps: &'a [Step], handlers: &BTreeSet<String>) -> Result<Vec<&'a Step>, Vec<String>> {
     let mut own: Vec<&Step> = steps.iter().filter(|step| !handlers.contains(&step.id)).collect();
     // A stable sort keeps the file's order within a phase.

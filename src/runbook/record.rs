@@ -1,7 +1,7 @@
-//! The records of a run's journal: each action before it begins, and its result afterwards.
+//! The records in a run's journal. Each action is recorded before it starts, and its result afterwards.
 //!
-//! They completely determine the state of a run (`state`). They never contain secrets: steps only name them,
-//! and they are removed from programs' output before it is recorded.
+//! These records fully determine a run's state (`state`). They never contain secrets: steps refer to secrets
+//! only by name, and program output is redacted before it is recorded.
 
 use std::collections::BTreeMap;
 
@@ -21,7 +21,7 @@ pub const SCHEMA: &str = "lifeboat.run/1";
 pub enum Mode {
     #[default]
     Live,
-    /// It is a drill: messages say so.
+    /// A rehearsal, whose messages are marked as such.
     Drill,
 }
 
@@ -34,19 +34,18 @@ impl Mode {
     }
 }
 
-/// The beginning of a run.
+/// The first record of a run.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Header {
     /// Always [`SCHEMA`].
     pub schema: String,
     pub run: String,
     pub runbook: String,
-    /// The texts of the runbook and of all nested ones at that time.
+    /// The source of the runbook and all nested runbooks, as of the start of the run.
     pub texts: BTreeMap<String, String>,
     pub inputs: BTreeMap<String, Value>,
-    /// Whether it is a drill.
     pub mode: Mode,
-    /// The person who started it.
+    /// The person who started the run.
     pub operator: String,
     pub host: String,
     /// The version of lifeboat.
@@ -59,18 +58,18 @@ pub struct Header {
 pub enum AskKind {
     Approval,
     Acknowledgement,
-    /// To report a manual step as done.
+    /// Confirmation that a manual step is done.
     Manual,
-    /// To choose an option.
+    /// A choice between options.
     Choice,
 }
 
-/// A question to people.
+/// A question that a person must answer.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Ask {
     pub kind: AskKind,
     pub question: String,
-    /// Who may answer; anybody if nobody is named.
+    /// Who may answer; empty means anybody.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub who: Vec<String>,
     /// The number of people who must answer.
@@ -84,7 +83,7 @@ pub struct Ask {
     pub within_ms: Option<u64>,
 }
 
-/// An action by which people influence a run.
+/// An action that a person can take on a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Deed {
@@ -103,7 +102,7 @@ pub enum Deed {
 }
 
 impl Deed {
-    /// The action in words after a name: "alice approved".
+    /// The action in the past tense, to follow a name: "alice approved".
     pub fn past(self) -> &'static str {
         match self {
             Deed::Approve => "approved",
@@ -120,34 +119,34 @@ impl Deed {
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Answer {
-    /// Its unique id; the answer is used once, however often it arrives.
+    /// A unique id, so that the answer is used only once however often it arrives.
     pub id: String,
-    /// The step; empty if it is about the whole run.
+    /// The step's path; empty if the answer applies to the whole run.
     pub step: String,
     pub deed: Deed,
     /// The name that the person gave.
     pub by: String,
-    /// How it came: `command`, `link`, `terminal` or `repository`.
+    /// How the answer arrived: `command`, `link`, `terminal` or `repository`.
     pub via: String,
     pub time: Timestamp,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
-    /// A note, such as what they saw.
+    /// A note, such as the person's observations.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub file: Option<FileEvidence>,
-    /// If it came through the repository: the key slot that signed it, with its role.
+    /// The label and role of the signing key slot, if the answer came through the repository.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub slot: Option<(String, Role)>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct FileEvidence {
-    /// Its path on the sender's machine.
+    /// The file's path on the sender's machine.
     pub name: String,
     pub bytes: u64,
-    /// BLAKE3 of its contents, in hexadecimal.
+    /// The BLAKE3 hash of the contents, in hexadecimal.
     pub hash: String,
 }
 
@@ -203,33 +202,33 @@ pub enum Record {
     },
     /// An operator overrode the claim of another run or machine on the runbook.
     PassedOver {
-        /// The run with that claim; it may be this one.
+        /// The run that held the claim, which may be this run.
         run: String,
-        /// The person who had claimed it.
+        /// The person who held the claim.
         operator: String,
         host: String,
-        /// The operator's reason.
+        /// The reason given for overriding the claim.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         why: Option<String>,
     },
     /// A step is about to begin.
     Intent {
-        /// Its path: its id, after those of the steps with the runbooks that contain it.
+        /// The step's path: its id, prefixed with the ids of any enclosing `runbook` steps.
         step: String,
         kind: String,
         title: String,
         phase: String,
-        /// The number of the attempt, from 1.
+        /// The attempt number, counted from 1.
         attempt: u32,
-        /// The exact actions that follow, for people.
+        /// A human-readable description of exactly what the step will do.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         what: Vec<String>,
     },
-    /// An attempt failed, and there will be another.
+    /// An attempt failed and will be retried.
     Retrying {
         step: String,
         error: String,
-        /// The wait until the next attempt, in milliseconds.
+        /// The delay before the next attempt, in milliseconds.
         after_ms: u64,
     },
     Asked {
@@ -245,7 +244,7 @@ pub enum Record {
         answer: Answer,
         why: String,
     },
-    /// Nobody answered in time, so an escalation step runs.
+    /// Nobody answered in time, so an escalation step was run.
     Escalated {
         step: String,
         /// The escalation step.
@@ -256,12 +255,12 @@ pub enum Record {
         step: String,
         why: String,
     },
-    /// The doubt was resolved.
+    /// A step that was in doubt has been resolved.
     Settled {
         step: String,
         /// Whether the step was done.
         done: bool,
-        /// How it was resolved: by its check, by a person, or because it may be repeated.
+        /// How the doubt was resolved: by the step's check, by a person, or because repeating is safe.
         how: String,
     },
     Ended {
@@ -269,13 +268,13 @@ pub enum Record {
         end: StepEnd,
         #[serde(default, skip_serializing_if = "Value::is_null")]
         output: Value,
-        /// Its exit status, or the status of an answer.
+        /// The exit status or HTTP status.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         status: Option<i64>,
-        /// Why it failed, was skipped, or fell short.
+        /// Why the step failed, was skipped, or only partly succeeded.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         error: Option<String>,
-        /// The person who decided it.
+        /// The person who decided the outcome.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         by: Option<String>,
     },
@@ -289,10 +288,10 @@ pub enum Record {
     },
     Finished {
         end: RunEnd,
-        /// The reason, if a person ended it.
+        /// The reason, if a person aborted the run.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         why: Option<String>,
-        /// The person who ended it, if any.
+        /// The person who aborted the run, if any.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         by: Option<String>,
     },

@@ -1,8 +1,8 @@
-//! Runs on this machine: a directory for each, with the journal, and the inbox for answers.
+//! Local storage of runs. Each run has a directory with its journal and an inbox for answers.
 //!
-//! `STATE/runs/<id>/journal` and `STATE/runs/<id>/inbox/`. The process that writes the journal holds its
-//! lock, so that two processes never execute the same run. A second run of the same runbook is refused until
-//! the first has ended, unless it is explicitly requested.
+//! The paths are `STATE/runs/<id>/journal` and `STATE/runs/<id>/inbox/`. The process that writes the journal
+//! holds its lock, so two processes never execute the same run. Unless explicitly requested, a second run of
+//! a runbook is refused until the first has ended.
 
 use std::path::{Path, PathBuf};
 
@@ -27,7 +27,7 @@ pub struct Runs {
 pub struct Read {
     pub entries: Vec<Entry>,
     pub state: RunState,
-    /// The hash of the last line of its journal.
+    /// The hash of the journal's last line.
     pub head: [u8; 32],
 }
 
@@ -41,7 +41,7 @@ impl Runs {
         self.dir.clone()
     }
 
-    /// The file in which the web server for links publishes its URL.
+    /// The file in which the answer-link server publishes its URL.
     pub fn serve_file(&self) -> PathBuf {
         self.dir.join("serve.url")
     }
@@ -75,7 +75,7 @@ impl Runs {
         journal::read(&self.journal(run)).ok()?.records.first().map(|record| record.time)
     }
 
-    /// The run with this id or prefix, or `latest`.
+    /// Resolves `spec`, which is a run id, an id prefix or `latest`.
     pub fn find(&self, spec: &str) -> Result<String, RunbookError> {
         let ids = self.ids();
         if let Some(exact) = ids.iter().find(|id| *id == spec) {
@@ -163,7 +163,7 @@ impl Runs {
         Ok((journal, state))
     }
 
-    /// Adds a record about a whole run before it is resumed.
+    /// Appends a run-level record before the run is resumed.
     pub fn note(
         journal: &mut Journal,
         state: &mut RunState,
@@ -175,7 +175,7 @@ impl Runs {
         Ok(())
     }
 
-    /// Takes over a run from another machine; an existing local journal must be the beginning of `lines`.
+    /// Takes over a run from another machine. A shorter local journal must be a prefix of `lines`.
     pub fn adopt(&self, run: &str, lines: &[u8]) -> Result<(), RunbookError> {
         create_private_dir(&self.dir(run))?;
         let path = self.journal(run);
@@ -192,7 +192,7 @@ impl Runs {
     }
 }
 
-/// Opens a journal for writing, after a moment if need be: others lock it briefly to see if it is in use.
+/// Opens a journal for writing, with retries: other processes lock it briefly to see if it is in use.
 fn open_patiently(path: &Path) -> Result<(Journal, Contents), JournalError> {
     const TRIES: u32 = 20;
     for _ in 1..TRIES {
@@ -204,7 +204,7 @@ fn open_patiently(path: &Path) -> Result<(Journal, Contents), JournalError> {
     Journal::open(path)
 }
 
-/// Computes the run from a verified journal.
+/// Reconstructs a run's state from a verified journal.
 pub fn understand(run: &str, contents: &Contents) -> Result<Read, RunbookError> {
     let unknown = |what: String| RunbookError::Record { run: run.to_owned(), what };
     let mut entries = Vec::with_capacity(contents.records.len());
@@ -215,14 +215,14 @@ pub fn understand(run: &str, contents: &Contents) -> Result<Read, RunbookError> 
     }
     let state =
         RunState::of(&entries).ok_or_else(|| unknown("its first record is not the start of a run".into()))?;
-    // The name is used in paths, so a journal from elsewhere must have the requested one.
+    // The run id is used in paths, so a journal from elsewhere must match the requested id.
     if state.header.run != run {
         return Err(unknown(format!("it is the journal of run {:?}", state.header.run)));
     }
     Ok(Read { entries, state, head: contents.head })
 }
 
-/// A new run's id: the runbook, the day, and a random part.
+/// A new run's id: the runbook name, the date, and a random suffix.
 pub fn new_id(runbook: &str, now: Timestamp) -> String {
     let day = chrono::DateTime::from_timestamp(now.seconds, 0)
         .map(|time| time.format("%Y%m%d").to_string())

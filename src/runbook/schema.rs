@@ -1,4 +1,4 @@
-//! Every key of a runbook, for checking it and for the manual page lifeboat-runbook-file(5).
+//! Every key of a runbook. Used for validation and for the manual page lifeboat-runbook-file(5).
 
 use toml::de::DeValue;
 
@@ -97,7 +97,7 @@ const INPUT: &[Field] = &[
     field("description", Kind::Text, "A description for the person who is asked."),
 ];
 
-/// `[secrets.NAME]`.
+/// Keys of `[secrets.NAME]`.
 const SECRET: &[Field] = &[
     field("file", Kind::Text, "A file with the secret in its first line."),
     field("variable", Kind::Text, "An environment variable of lifeboat."),
@@ -132,7 +132,7 @@ const STEP_COMMON: &[Field] = &[
     field("drill", DRILL, "Whether a drill runs or skips it (default: run)."),
 ];
 
-/// `retry`.
+/// Keys of a step's `retry` table.
 const RETRY: &[Field] = &[
     required("count", Kind::Integer(0, 100), "Attempts beyond the first."),
     field("backoff", Kind::Duration, "The wait before the second (default: 5s)."),
@@ -170,7 +170,7 @@ const APPROVAL: &[Field] = &[
     field("quorum", Kind::Integer(1, 100), "How many have to approve (default: 1). One refusal refuses."),
 ];
 
-/// `kind = "command"`, and everything else that runs a program.
+/// Keys of `command` steps and of conditions that run a program.
 const PROGRAM: &[Field] = &[
     field("run", ARGUMENTS, "A program and its arguments; no shell is involved."),
     field(
@@ -207,7 +207,7 @@ const HTTP: &[Field] = &[
     field("contains", TEMPLATE, "Text that the answer must contain."),
 ];
 
-/// A condition, for `check`, for `wait`, or for testing whether a step was done.
+/// Keys of a condition, used by `check` and `wait` steps and to test whether a step was done.
 const CONDITION_FIELDS: &[Field] = &[
     field("http", TEMPLATE, "A URL that answers as `expect` and `contains` say."),
     field("tcp", TEMPLATE, "HOST:PORT where something listens."),
@@ -296,7 +296,7 @@ const PLAN: &[Field] = &[
 const PARALLEL: &[Field] =
     &[required("step", Kind::Nested, "Steps that run at once, as far as their `needs` allow.")];
 
-/// `kind = "runbook"`.
+/// Keys of `runbook` steps.
 const NESTED: &[Field] = &[
     required("runbook", Kind::Text, "The name of another runbook of the same directory."),
     field("inputs", Kind::Map, "Its inputs."),

@@ -1,9 +1,9 @@
-//! A small web server for answers by link, on loopback unless told otherwise.
+//! A small web server for answer links. It listens on loopback by default.
 //!
-//! A link opens a page with the question. Only its button acts, by POST, because mail previews and scanners
-//! fetch every link. The link itself contains the allowed action (`link`). The server only writes answers to
-//! inboxes; it has no state, and nothing is lost if it is not running. It uses plain HTTP: to reach it from
-//! other machines, put a proxy with TLS in front of it.
+//! A link opens a page that shows the question. Nothing happens until the page's button sends a POST, because
+//! mail previews and scanners fetch every link. The link itself encodes the allowed action (`link`). The
+//! server only writes answers to inboxes; it is stateless, and nothing is lost if it is not running. It uses
+//! plain HTTP: to reach it from other machines, put a TLS proxy in front of it.
 
 use std::convert::Infallible;
 use std::net::SocketAddr;
@@ -36,7 +36,7 @@ const BODY_MAX_BYTES: usize = 128 << 10;
 const REQUEST_LIMIT: Duration = Duration::from_secs(20);
 const STEPS_SHOWN_MAX: usize = 3;
 const CONNECTIONS_MAX: usize = 64;
-/// The time between two checks for an interrupt.
+/// How often to check for an interrupt.
 const INTERRUPT_EVERY: Duration = Duration::from_millis(200);
 
 pub struct Context {
@@ -45,7 +45,7 @@ pub struct Context {
     pub clock: Box<dyn Clock>,
 }
 
-/// Serves until it is interrupted; reports its address.
+/// Serves requests until interrupted. Calls `ready` with the bound address.
 pub fn serve(
     address: SocketAddr,
     context: Context,
@@ -63,7 +63,7 @@ pub fn serve(
             let Ok(accepted) = tokio::time::timeout(INTERRUPT_EVERY, listener.accept()).await else {
                 continue;
             };
-            // Errors of single connections (such as too many open files) are temporary.
+            // Errors from `accept`, such as too many open files, are temporary.
             let Ok((stream, _)) = accepted else {
                 tokio::time::sleep(INTERRUPT_EVERY).await;
                 continue;
@@ -122,7 +122,7 @@ async fn answer(
     Ok(worked.unwrap_or_else(|_| page(StatusCode::INTERNAL_SERVER_ERROR, "Something went wrong", "")))
 }
 
-/// Shows the action of a link, or executes it if `note` is given. A link that may approve may refuse, too.
+/// Shows a link's form, or submits the answer if `note` is `Some`. An approval link may also refuse.
 fn handle(
     context: &Context,
     token: &str,
@@ -152,7 +152,7 @@ fn handle(
     answer.note = note.clone().flatten();
     let mut judged = judge(&read.state, &answer);
     if note.is_none() && judged.is_err() && grant.deed == Deed::Ack {
-        // If only a text is missing, it can be entered on the page.
+        // If only the note is missing, still show the form, where it can be entered.
         let with_note = Answer { note: Some("x".into()), ..answer.clone() };
         judged = judge(&read.state, &with_note);
     }
@@ -175,7 +175,7 @@ fn handle(
     }
 }
 
-/// The question first, and what it belongs to last.
+/// The answer form, with the question at the top and the run's details at the bottom.
 fn form(grant: &Grant, state: &RunState) -> Response<Full<Bytes>> {
     let step = state.steps.get(&grant.step);
     let title = step.map_or("", |step| step.title.as_str());
@@ -207,8 +207,8 @@ fn form(grant: &Grant, state: &RunState) -> Response<Full<Bytes>> {
     page(StatusCode::OK, title, &format!("<div style=\"overflow-wrap:anywhere\">{body}</div>"))
 }
 
-/// The last steps that have ended, with people's answers and the summaries of rescues. The output of
-/// programs is left out, because a link needs no key.
+/// HTML for the most recently finished steps, with people's answers and rescue or drill summaries. Program
+/// output is omitted, because a link can be opened without a key.
 fn evidence(state: &RunState) -> String {
     let item = |step: &StepState| {
         let by = step.by.as_ref().map(|by| format!(" ({by})")).unwrap_or_default();
@@ -232,7 +232,7 @@ fn evidence(state: &RunState) -> String {
     if last.is_empty() { last } else { format!("<h2>Before this step</h2>{last}") }
 }
 
-/// The note from the form: `note=…`, as browsers send it; none for anything else.
+/// Extracts the `note` field from a URL-encoded form body; `None` if it is missing, empty or invalid.
 fn note_of(body: &[u8]) -> Option<String> {
     let text = std::str::from_utf8(body).ok()?;
     let raw = text.split('&').find_map(|field| field.strip_prefix("note="))?;

@@ -1,7 +1,7 @@
-//! Services that a run needs from higher floors: messages, secrets, and lifeboat's own commands.
+//! Services that a run needs from higher layers: messages, secrets, and lifeboat's own commands.
 //!
-//! Backups, restores and plans run as child processes with lifeboat's own command line: a crash of one does
-//! not affect the other, the commands shown are those that run, and each resumes from its own journal.
+//! Backups, restores and plans run as child `lifeboat` processes. This isolates their crashes from the run,
+//! makes the commands shown the ones that actually run, and lets each resume from its own journal.
 
 use crate::base::secret::SecretText;
 use crate::notify::event::Severity;
@@ -13,7 +13,7 @@ use crate::sys::command::Invocation;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Message {
-    /// An idempotency key: a message that is passed on again is sent once.
+    /// An idempotency key: a message submitted twice is sent only once.
     pub id: String,
     /// Contacts, groups or channels.
     pub to: Vec<String>,
@@ -21,9 +21,9 @@ pub struct Message {
     /// The text below the title.
     pub text: String,
     pub severity: Severity,
-    /// Whether it belongs to a drill; the sender marks it.
+    /// Whether the message is part of a drill, in which case the sender marks it as such.
     pub is_drill: bool,
-    /// The question, if it asks one.
+    /// The question that the message asks, if any.
     pub asks: Option<Asks>,
 }
 
@@ -36,21 +36,21 @@ pub struct Asks {
     pub options: Vec<(String, String)>,
     /// The evidence that the answer must include.
     pub evidence: EvidenceForm,
-    /// Seconds until the question expires; none if it does not.
+    /// Seconds until the question expires; `None` if it never does.
     pub within_seconds: Option<u64>,
 }
 
-/// The result of passing on a message.
+/// The result of submitting a message.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Delivery {
-    /// Recipients whom a channel has reached, or may have.
+    /// The recipients who were, or may have been, reached.
     pub recipients: Vec<String>,
-    /// The others, with the reasons, in words. They are tried again.
+    /// Describes who was not reached and why. Delivery to them is retried.
     pub unreached: Option<String>,
 }
 
 pub trait Services: Sync {
-    /// Passes on a message durably, and waits a moment for its delivery. Each id is sent only once.
+    /// Queues a message durably, and waits briefly for its delivery. Each id is sent only once.
     fn notify(&self, message: &Message) -> Result<Delivery, String>;
 
     /// Prepares `lifeboat ARGUMENTS` with the same configuration and repository.
@@ -64,6 +64,6 @@ pub trait Watcher: Sync {
     /// Called after a record was written, with the new state of the run.
     fn saw(&self, entry: &Entry, state: &RunState);
 
-    /// A message that is not part of the run.
+    /// Reports a message that is not recorded in the run's journal.
     fn note(&self, text: &str);
 }

@@ -1,6 +1,6 @@
-//! Shows a runbook as a tree, a checklist for paper, a web page, or a diagram.
+//! Renders a runbook as a tree, a printable checklist, a web page, or a diagram.
 //!
-//! Checklists have known values filled in, and room for the others. Texts from a runbook are escaped.
+//! Checklists have known values filled in, and blanks for the rest. Text from a runbook is escaped.
 
 pub mod paper;
 
@@ -19,11 +19,11 @@ pub enum Format {
     Tree,
     Markdown,
     Html,
-    /// A diagram, in the syntax of Mermaid.
+    /// A diagram in Mermaid syntax.
     Mermaid,
 }
 
-/// A recipient in a runbook and their contact data, for printing.
+/// A runbook recipient and their contact details, for printing.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Person {
     pub name: String,

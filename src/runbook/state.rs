@@ -1,4 +1,4 @@
-//! The state of a run, computed from its journal, for the run itself and for everybody who watches it.
+//! The state of a run, computed from its journal. Used by the run itself and by its observers.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,12 +10,12 @@ use crate::runbook::record::{Answer, Ask, Deed, Entry, Header, Record, RunEnd, S
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
-    /// It is running, or was at the end of the journal.
+    /// The step is running, or was running when the journal ended.
     Running,
     Waiting,
-    /// It failed, and will be tried again.
+    /// The step failed and will be retried.
     Retrying,
-    /// It is unknown whether it was done, because of a crash.
+    /// A crash has left it unknown whether the step completed.
     InDoubt,
     Ended(StepEnd),
 }
@@ -40,23 +40,23 @@ pub struct StepState {
     pub progress: Progress,
     /// Attempts since the run began or was last resumed.
     pub attempts: u32,
-    /// When it first began.
+    /// When the first attempt began.
     pub began: Timestamp,
-    /// When the present attempt began.
+    /// When the current attempt began.
     pub attempt_began: Timestamp,
     pub ended: Option<Timestamp>,
     /// The open question.
     pub asked: Option<Asked>,
     pub output: Value,
-    /// Its exit status, or the status of an answer.
+    /// The exit status of a command, or the status code of a response.
     pub status: Option<i64>,
-    /// Why it failed or was skipped.
+    /// Why the step failed or was skipped.
     pub error: Option<String>,
-    /// The person who decided it.
+    /// The person who decided the step's outcome.
     pub by: Option<String>,
     /// Time spent waiting for people.
     pub people: Duration,
-    /// The answer with which a person last requested a repetition.
+    /// The id of the latest answer that asked for this step to be repeated.
     pub repeated: Option<String>,
 }
 
@@ -80,9 +80,9 @@ pub struct RunState {
     /// The time of the last event.
     pub latest: Timestamp,
     pub steps: BTreeMap<String, StepState>,
-    /// Their paths, in the order in which they began.
+    /// The paths of the steps, in the order in which they began.
     pub order: Vec<String>,
-    /// How it ended, when, and why.
+    /// How, when and why the run ended.
     pub end: Option<(RunEnd, Timestamp, Option<String>)>,
     /// The step at which the run has stopped, and why.
     pub halted: Option<(String, String)>,
@@ -90,16 +90,16 @@ pub struct RunState {
     pub rolling_back: Option<String>,
     /// Answers that have been processed.
     pub taken: BTreeSet<String>,
-    /// Decisions of people about failed steps, and steps in doubt.
+    /// Operators' decisions on steps that failed or are in doubt, by step path.
     pub decisions: BTreeMap<String, Answer>,
     /// The answer that ends the run, if there is one.
     pub abort: Option<Answer>,
-    /// The person who started or last resumed it.
+    /// The person who started or last resumed the run.
     pub operator: String,
     pub host: String,
 }
 
-/// The time between two points, at least zero.
+/// The time from `from` to `to`, or zero if `to` is earlier.
 pub fn between(from: Timestamp, to: Timestamp) -> Duration {
     let nanos = |time: Timestamp| i128::from(time.seconds) * 1_000_000_000 + i128::from(time.nanos);
     let nanos = (nanos(to) - nanos(from)).max(0);
@@ -149,7 +149,7 @@ impl RunState {
                     StepState::new(kind, title, phase, time)
                 });
                 (known.progress, known.attempts, known.attempt_began) = (Progress::Running, *attempt, time);
-                // A new attempt asks again: an earlier refusal or timeout belonged to the previous one.
+                // A new attempt asks its question again: an earlier refusal or timeout no longer applies.
                 (known.ended, known.error, known.asked) = (None, None, None);
                 self.halted = None;
                 self.decisions.remove(step);
@@ -236,7 +236,7 @@ impl RunState {
         }
     }
 
-    /// How the step at that path ended, if it has.
+    /// How the step at `path` ended; `None` if it has not ended.
     pub fn ended(&self, path: &str) -> Option<StepEnd> {
         match self.steps.get(path)?.progress {
             Progress::Ended(end) => Some(end),

@@ -1,19 +1,19 @@
-//! Parses schedules as people write them (`daily 02:17`), and translates them for systemd and cron.
+//! Parses human-readable schedules (`daily 02:17`) and translates them for systemd and cron.
 
 use std::time::Duration;
 
-/// The syntax of a schedule, for people.
+/// A human-readable description of the schedule syntax.
 pub const EXPECTED: &str = "\"hourly\", or days and times such as \"daily 02:17\", \"daily 06:00,18:00\", \
                             \"mon,thu 22:00\" or \"monthly 04:30\"";
 
 const WEEK: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
-/// When a run starts: at any of these times.
+/// The times at which a scheduled run starts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Calendar {
     /// Values of `OnCalendar=`.
     pub systemd: Vec<String>,
-    /// The first five fields of lines of a crontab.
+    /// The five time fields of each crontab line.
     pub cron: Vec<String>,
     /// Runs are at most this far apart.
     gap_hours: u64,

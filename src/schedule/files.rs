@@ -1,12 +1,12 @@
 //! Renders the systemd units and cron files that start scheduled runs.
 //!
-//! They only contain the name of the run; its command line is built from the configuration when it starts.
+//! These files only name the run; its command line is built from the configuration when it starts.
 
 use std::path::{Path, PathBuf};
 
 use crate::schedule::calendar::Calendar;
 
-/// The first line of every file written by us, and of no others.
+/// The first line of every generated file, which identifies the file as ours.
 pub const MARK: &str = "# Written by `lifeboat schedule install`";
 
 /// The task that reports missed objectives.
@@ -37,7 +37,7 @@ pub enum Rights {
 
 #[derive(Clone, Debug)]
 pub struct Task {
-    /// Such as `backup-home`: letters, digits, `-` and `_`, so that it is valid in every file's name.
+    /// Such as `backup-home`. Only letters, digits, `-` and `_`, so it is safe in any file name.
     pub name: String,
     /// The arguments of `lifeboat`.
     pub words: Vec<String>,
@@ -53,23 +53,23 @@ pub struct Installation {
     pub program: PathBuf,
     /// Names and values of environment variables.
     pub variables: Vec<(&'static str, PathBuf)>,
-    /// Values of `LoadCredential=` and `LoadCredentialEncrypted=`, each with its key.
+    /// Complete `LoadCredential=` and `LoadCredentialEncrypted=` lines.
     pub credentials: Vec<String>,
     pub state_dir: PathBuf,
     pub cache_dir: PathBuf,
-    /// Whether the run writes to a directory of another user.
+    /// Whether the run writes to a directory owned by another user.
     pub is_guest: bool,
-    /// Whether they run as root, with the system's directories.
+    /// Whether tasks run as root and use the system-wide directories.
     pub is_root: bool,
 }
 
 impl Task {
-    /// The job that it backs up, if it is a backup.
+    /// The job that this task backs up; `None` if the task is not a backup.
     pub fn job(&self) -> Option<&String> {
         self.words.get(1).filter(|_| self.words[0] == "backup")
     }
 
-    /// The names and texts of its files.
+    /// The name and contents of each file that `scheduler` needs for this task.
     pub fn files(&self, scheduler: Scheduler, installation: &Installation) -> Vec<(String, String)> {
         let fill = |template: &str| {
             template
@@ -98,7 +98,7 @@ impl Task {
             _ if !installation.is_root => String::new(),
             Rights::System => SYSTEM.to_owned(),
             Rights::Files(writable) => {
-                // A missing disk must not prevent the run from reporting it.
+                // `-` makes a path optional, so the run still starts and can report a missing disk.
                 let paths = writable.iter().map(|path| quoted(&format!("-{}", path.display())));
                 let own = [&installation.state_dir, &installation.cache_dir].map(|path| argument(path));
                 FILES
@@ -115,11 +115,12 @@ impl Task {
         format!("{}\n", text.trim_end())
     }
 
-    /// The cron line: silent on success, if busy (11) and if not due (14), because cron mails any output.
+    /// Renders the cron file. Cron mails any output, so the command is silent on success, when busy (status
+    /// 11) and when not due (14).
     fn cron(&self, template: &str, installation: &Installation) -> String {
         let word = |path: &Path| format!("'{}'", path.display().to_string().replace('\'', "'\\''"));
         let lock = word(&installation.state_dir.join(format!("schedule-{}.lock", self.name)));
-        // `watch` has sent its alarms (5) itself, and would repeat them every hour.
+        // `watch` sends its own alarms (status 5); cron would mail them again every hour.
         let silent = if self.name == WATCH { "5|11" } else { "11|14" };
         // Without -o, a server that a hook starts would inherit the lock, and keep it.
         let command = format!(
@@ -140,14 +141,14 @@ impl Task {
     }
 }
 
-/// The configuration that a service or a cron file of ours runs with.
+/// The configuration path set in a generated service or cron file.
 pub fn configuration_of(text: &str) -> Option<PathBuf> {
     let value = |start: &str| text.lines().find_map(|line| line.strip_prefix(start)?.strip_suffix('"'));
     let unquoted = |word: &str| word.replace("%%", "%").replace("\\\"", "\"").replace("\\\\", "\\").into();
     value("Environment=\"LIFEBOAT_CONFIG=").map(unquoted).or(value("LIFEBOAT_CONFIG=\"").map(PathBuf::from))
 }
 
-/// The start of a command of systemd, which refuses quotes and backslashes in the path of a program.
+/// The program part of a systemd command. Uses `sh` if the path has characters that systemd refuses.
 fn executable(path: &Path) -> String {
     let text = path.display().to_string();
     if text.contains(['\'', '"', '\\', '$']) {

@@ -9,7 +9,7 @@ use crate::sys::command::{Input, Invocation};
 /// Where Linux lists batteries and power supplies.
 pub const POWER: &str = "/sys/class/power_supply";
 
-/// Whether the machine runs on its own battery. Those of a mouse or keyboard do not count.
+/// Whether the machine is on battery power. Mouse and keyboard batteries are ignored.
 pub fn is_on_battery(power: &Path) -> bool {
     let (mut discharges, mut has_mains) = (false, false);
     for supply in fs::read_dir(power).into_iter().flatten().flatten() {

@@ -1,5 +1,5 @@
-//! Floor 3: scheduled runs: their times (`calendar`), the files for systemd and cron that start them
-//! (`files`), and reasons to postpone one (`later`).
+//! Floor 3: scheduled runs. `calendar` parses their times, `files` renders the systemd and cron files that
+//! start them, and `later` finds reasons to postpone a run.
 //!
 //! There is deliberately no daemon: systemd and cron are better at starting programs.
 

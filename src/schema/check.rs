@@ -18,7 +18,7 @@ use crate::schema::{Field, Kind, either};
 pub type Key<'i> = Spanned<DeString<'i>>;
 pub type Value<'i> = Spanned<DeValue<'i>>;
 
-/// The file as far as it can be parsed, and every mistake that the schema alone can find.
+/// Parses as much of the file as possible, and finds every mistake that the schema alone can detect.
 pub fn parse<'s>(source: &'s str, fields: &[Field]) -> (Spanned<DeTable<'s>>, Vec<Mistake>) {
     let (document, errors) = DeTable::parse_recoverable(source);
     if let Some(mistake) = unclosed(&errors) {
@@ -30,7 +30,7 @@ pub fn parse<'s>(source: &'s str, fields: &[Field]) -> (Spanned<DeTable<'s>>, Ve
     (document, mistakes)
 }
 
-/// The values of a file without mistakes; otherwise all of them, in the order of lines.
+/// Deserialises the file if it has no mistakes; otherwise returns all the mistakes in line order.
 pub fn finish<T: DeserializeOwned>(source: &str, mut mistakes: Vec<Mistake>) -> Result<T, Vec<Mistake>> {
     if mistakes.is_empty() {
         match toml::from_str(source) {
@@ -41,14 +41,14 @@ pub fn finish<T: DeserializeOwned>(source: &str, mut mistakes: Vec<Mistake>) -> 
     Err(only_first(in_order(source, mistakes)))
 }
 
-/// Removes repeated mistakes at one position: the schema check also fails where the parser did.
+/// Keeps one mistake per position, because the schema check also fails wherever the parser did.
 pub fn only_first(mut mistakes: Vec<Mistake>) -> Vec<Mistake> {
     let mut seen = BTreeSet::new();
     mistakes.retain(|mistake| seen.insert((mistake.line, mistake.column)));
     mistakes
 }
 
-/// A bracket that is never closed; the parser's errors after it mean nothing.
+/// Finds an unclosed bracket, which makes the parser's later errors meaningless.
 fn unclosed(errors: &[toml::de::Error]) -> Option<Mistake> {
     let mut unclosed = of_parser(
         errors
@@ -68,20 +68,20 @@ fn of_parser(error: &toml::de::Error) -> Mistake {
     Mistake::at(error.span().unwrap_or(0..0), error.message().lines().next().unwrap_or("not TOML"))
 }
 
-/// The tables of one sort, such as `[job.NAME]`.
+/// The named tables of one kind, such as all `[job.NAME]` tables.
 pub fn named<'t, 'i>(file: &'t DeTable<'i>, sort: &str) -> Vec<(&'t Key<'i>, &'t DeTable<'i>)> {
     let all = file.get(sort).and_then(|value| value.get_ref().as_table());
     let items = all.into_iter().flat_map(|all| all.iter());
     items.filter_map(|(key, value)| Some((key, value.get_ref().as_table()?))).collect()
 }
 
-/// A table or a list of tables, each with its position.
+/// The tables in `value` (one table or a list), each with its position.
 pub fn listed<'t, 'i>(value: Option<&'t Value<'i>>) -> Vec<(&'t DeTable<'i>, Range<usize>)> {
     let items = value.map(items).unwrap_or_default();
     items.iter().filter_map(|item| Some((item.get_ref().as_table()?, item.span()))).collect()
 }
 
-/// A text or a list of texts, each with its position.
+/// The strings in `value` (one string or a list), each with its position.
 pub fn texts<'t, 'i>(value: Option<&'t Value<'i>>) -> Vec<(&'t str, Range<usize>)> {
     let items = value.map(items).unwrap_or_default();
     items.iter().filter_map(|item| Some((item.get_ref().as_str()?, item.span()))).collect()
@@ -93,7 +93,7 @@ struct Walk<'a, 'i> {
 }
 
 impl Walk<'_, '_> {
-    /// Checks a table against its fields; `span` is the position for missing keys.
+    /// Checks a table against its fields. Missing keys are reported at `span`.
     fn table(&mut self, table: &DeTable<'_>, fields: &[Field], of: &str, span: Range<usize>) {
         let (known, of) = known_fields(table, fields, of);
         for (key, value) in table {
@@ -147,7 +147,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// Checks a table of a list. Messages call it by its id or name, if it has one.
+    /// Checks one table in a list. Messages identify the table by its id or name, if it has either.
     fn item(&mut self, item: &Value<'_>, kind: Kind, fields: &[Field], name: &str) {
         let Some(table) = item.get_ref().as_table() else { return self.wrong(item, kind, name) };
         let own = ["id", "name"].iter().find_map(|key| texts(table.get(*key)).into_iter().next());
@@ -174,7 +174,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// A single value, or an item of a list.
+    /// Checks a single value or list item.
     fn scalar(&mut self, value: &Value<'_>, kind: Kind, name: &str) {
         let inner = value.get_ref();
         let text = inner.as_str().filter(|text| !text.is_empty());
@@ -249,8 +249,9 @@ impl Walk<'_, '_> {
     }
 }
 
-/// The fields of a table after those of its variant, which take precedence, and its name in messages. If the
-/// variant is unknown, the keys of all variants are allowed, but none is required.
+/// Returns the fields allowed in a table and the name that messages use for it. Fields of the table's variant
+/// override the common fields. If the variant is unknown, the keys of all variants are allowed, but none is
+/// required.
 fn known_fields(table: &DeTable<'_>, fields: &[Field], of: &str) -> (Vec<Field>, String) {
     let tag = fields.iter().find_map(|field| match field.kind {
         Kind::Variant(variants) => Some((field.name, variants)),

@@ -1,4 +1,4 @@
-//! Defines the tables of a file: one struct for parsing, checking and the manual.
+//! Defines the tables of a file. A single struct drives parsing, validation and the manual.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
@@ -9,9 +9,9 @@ use serde::de::DeserializeOwned;
 
 use crate::schema::{Kind, values};
 
-/// A type for values in a file.
+/// A type that can be read from a hand-written file.
 pub trait Written: DeserializeOwned {
-    /// Its type in the schema; a key may restrict it further.
+    /// The corresponding schema type; a key may restrict it further.
     const KIND: Kind;
 
     fn read<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
@@ -19,7 +19,7 @@ pub trait Written: DeserializeOwned {
     }
 }
 
-/// For serde: any value in a file.
+/// Deserialises any `Written` value.
 pub fn read<'de, T: Written, D: Deserializer<'de>>(deserializer: D) -> Result<T, D::Error> {
     T::read(deserializer)
 }
@@ -84,10 +84,10 @@ impl<T: Written> Written for BTreeMap<String, T> {
     };
 }
 
-/// Defines tables, each with its struct and its keys. The documentation comment of a key is its description
-/// in the manual. Its type is the expected one, unless a `Kind` restricts it, as in `port: Option<u16> =
-/// Kind::Integer(1, 65_535)`. `[required]` after the type makes its absence a mistake, and `=> #[arg(…)]` at
-/// the end makes it an option of the command line too.
+/// Defines the struct and the schema keys of each table. A key's doc comment becomes its description in the
+/// manual. Its Rust type determines the accepted values, unless a `Kind` restricts them, as in `port:
+/// Option<u16> = Kind::Integer(1, 65_535)`. `[required]` after the type makes the key mandatory, and `=>
+/// #[arg(…)]` at the end also makes it a command-line option.
 macro_rules! keys {
     ($($(#[$about:meta])* pub struct $table:ident {
         $(
@@ -111,7 +111,7 @@ macro_rules! keys {
             pub const KEYS: &'static [crate::schema::Field] = &[$(crate::schema::Field {
                 name: stringify!($key),
                 kind: crate::schema::keys::keys!(@kind $type $(, $kind)?),
-                // A documentation comment begins with a space.
+                // Strip the doc comment's leading space.
                 help: concat!($($help),+).split_at(1).1,
                 is_required: !stringify!($($required)?).is_empty(),
             }),*];

@@ -1,4 +1,4 @@
-//! A mistake in a file that somebody wrote: its position, its nature, and a correction.
+//! A mistake in a hand-written file: where it is, what is wrong, and how to correct it.
 
 use std::fmt::Write as _;
 use std::ops::Range;
@@ -16,7 +16,7 @@ pub struct Mistake {
     pub line: usize,
     /// In characters, counted from 1.
     pub column: usize,
-    /// The offending text, as far as it is on that line.
+    /// The offending text, cut off at the end of its first line.
     pub text: String,
     pub message: String,
     /// A description of the expected value.
@@ -49,7 +49,7 @@ impl Mistake {
         self
     }
 
-    /// Suggests the one of `names` that is most similar to the typed one, if any is similar.
+    /// Suggests the closest match for `typed` among `names`, if any is close enough.
     pub fn suggest<N: AsRef<str>>(mut self, typed: &str, names: impl IntoIterator<Item = N>) -> Self {
         self.suggestion = nearest(typed, names).filter(|near| near != typed);
         self
@@ -66,7 +66,7 @@ impl Mistake {
         self.source_line = source[line_start..line_end].trim_end().to_owned();
     }
 
-    /// Position and message, the line with the mistake underlined, and advice.
+    /// Renders the position and message, the source line with the mistake underlined, and any advice.
     pub fn for_people(&self, file: &Path, style: Style) -> String {
         let place = format!("{}:{}:{}:", escape::path(file), self.line, self.column);
         let warning = if self.is_warning { "warning: " } else { "" };
@@ -88,10 +88,10 @@ impl Mistake {
     }
 }
 
-/// The beginnings of the parser's messages about brackets that are never closed.
+/// Prefixes of the parser's messages about unclosed brackets.
 pub const UNCLOSED: [&str; 2] = ["unclosed array", "unclosed inline table"];
 
-/// `mistakes` with lines and columns, in order. After an unclosed bracket, there is only that one.
+/// Adds lines and columns to `mistakes` and sorts them. An unclosed bracket suppresses all the others.
 pub fn in_order(source: &str, mut mistakes: Vec<Mistake>) -> Vec<Mistake> {
     let is_unclosed =
         |mistake: &Mistake| UNCLOSED.iter().any(|beginning| mistake.message.starts_with(beginning));
@@ -112,7 +112,7 @@ fn floor(source: &str, at: usize) -> usize {
     at
 }
 
-/// The one of `names` that is similar enough to `typed` to have been meant.
+/// The closest match for `typed` among `names`, if it is close enough to be the intended name.
 pub fn nearest<N: AsRef<str>>(typed: &str, names: impl IntoIterator<Item = N>) -> Option<String> {
     let plain = |name: &str| name.to_lowercase().replace('-', "_");
     let typed = plain(typed);

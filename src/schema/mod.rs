@@ -1,8 +1,8 @@
-//! Floor 3: files that people write (the configuration, plan files, runbooks), described by tables.
+//! Floor 3: schemas for hand-written files (the configuration, plan files, runbooks).
 //!
-//! A table names every key with its type and purpose. The check of a file (`check`, whose errors and "did you
-//! mean" are in `mistake`) and its manual page are both made from it, so neither can know a key that the
-//! other lacks. Types here are those that all files share; each file adds its own as functions.
+//! A schema table lists every key with its type and purpose. Both the validation of a file (`check`) and its
+//! manual page are derived from that table, so they always agree on the keys. Errors and "did you mean"
+//! suggestions are in `mistake`. The types here are shared by all files; each file adds its own as functions.
 
 pub mod check;
 pub mod keys;
@@ -14,37 +14,37 @@ use toml::de::DeValue;
 /// The description of a list of patterns.
 pub const PATTERNS: &str = "a list of patterns in gitignore syntax, such as [\"*.tmp\", \"/cache/\"]";
 
-/// Checks a text; the error says why it cannot be used.
+/// Validates a string; the error says why it cannot be used.
 pub type Judge = fn(&str) -> Result<(), String>;
 
 /// The type of a value.
 #[derive(Clone, Copy, Debug)]
 pub enum Kind {
     Text,
-    /// A list of texts; as everywhere, a list of one may be written without brackets.
+    /// A list of strings. As with all lists, a single item may be written without brackets.
     Texts,
-    /// A path; `~/` is the home directory, and a relative path begins at the file's own directory.
+    /// A path. `~/` is the home directory; relative paths are resolved from the file's own directory.
     Path,
     /// A list of such paths.
     Paths,
-    /// Text that passes a check, with a description for people.
+    /// A string that must pass a check, with a human-readable description of what is expected.
     Checked(&'static str, Judge),
-    /// A list of such texts.
+    /// A list of `Checked` strings.
     CheckedList(&'static str, Judge),
     Word(&'static [&'static str]),
-    /// A list of some of several words.
+    /// A list of words chosen from a fixed set.
     Words(&'static [&'static str]),
-    /// The name of a table in the same file, such as `[repository.NAME]`, of one of these kinds.
+    /// The name of a table of one of the given kinds in the same file, such as `[repository.NAME]`.
     Name(&'static [&'static str]),
     /// A list of such names.
     Names(&'static [&'static str]),
     /// `true` or `false`.
     Bool,
-    /// A whole number within limits, both included.
+    /// An integer in an inclusive range.
     Integer(i64, i64),
     /// A list of such numbers.
     Integers(i64, i64),
-    /// A number within limits, both included.
+    /// A number in an inclusive range.
     Number(f64, f64),
     /// A number of bytes, or text such as `"100M"`.
     Size,
@@ -56,26 +56,24 @@ pub enum Kind {
     List(&'static [Field]),
     /// A table, or a list of tables: `notify = { to = "oncall" }`.
     Rules(&'static [Field]),
-    /// Tables in a list that have the same keys as the table around them.
+    /// A list of tables that have the same keys as the enclosing table.
     Nested,
     /// Tables, each with a name of its own: `[job.home]`.
     Named(&'static [Field]),
-    /// Texts with freely chosen names: `{ LANG = "C" }`.
+    /// A table of strings with arbitrary keys: `{ LANG = "C" }`.
     Map,
-    /// The kind of the surrounding table, which decides which other keys it has.
+    /// A tag that selects the variant of the enclosing table, and so which other keys are allowed.
     Variant(&'static [Variant]),
-    /// Any value that passes a check, with a description for people.
+    /// Any value that passes a check, with a human-readable description of what is expected.
     Value(&'static str, fn(&DeValue<'_>) -> Result<(), String>),
 }
 
 #[derive(Clone, Copy, Debug)]
 pub struct Field {
-    /// The key itself.
     pub name: &'static str,
     pub kind: Kind,
-    /// Its purpose, for the manual.
+    /// The key's description in the manual.
     pub help: &'static str,
-    /// Whether it is a mistake to leave it out.
     pub is_required: bool,
 }
 
@@ -83,9 +81,9 @@ pub struct Field {
 #[derive(Clone, Copy, Debug)]
 pub struct Variant {
     pub word: &'static str,
-    /// Its purpose, for the manual.
+    /// The variant's description in the manual.
     pub help: &'static str,
-    /// Its keys, in groups that kinds share.
+    /// The variant's keys, in groups that can be shared between variants.
     pub fields: &'static [&'static [Field]],
 }
 
@@ -98,13 +96,12 @@ pub const fn required(name: &'static str, kind: Kind, help: &'static str) -> Fie
     Field { name, kind, help, is_required: true }
 }
 
-/// A kind of table.
 pub const fn variant(word: &'static str, help: &'static str, fields: &'static [&'static [Field]]) -> Variant {
     Variant { word, help, fields }
 }
 
 impl Kind {
-    /// The type in words, for the manual and for mistakes.
+    /// Describes the type for the manual and for error messages.
     pub fn expected(self) -> String {
         match self {
             Kind::Text => "text in quotes".into(),
@@ -138,7 +135,7 @@ impl Kind {
     }
 }
 
-/// `contact, group or channel`.
+/// Joins alternatives, as in `contact, group or channel`.
 fn either(words: &[&str]) -> String {
     match words {
         [first @ .., last] if !first.is_empty() => format!("{} or {last}", first.join(", ")),
@@ -146,7 +143,7 @@ fn either(words: &[&str]) -> String {
     }
 }
 
-/// Joins groups of keys to one table. `N` is the number of all keys.
+/// Joins groups of keys into one table. `N` is the total number of keys.
 pub const fn join<const N: usize>(groups: &[&[Field]]) -> [Field; N] {
     let mut all = [groups[0][0]; N];
     let (mut at, mut group) = (0, 0);

@@ -1,4 +1,4 @@
-//! Values that occur in several files: checked with the file, and then read by serde.
+//! Validators and serde deserialisers for values that occur in several kinds of file.
 
 use std::fmt;
 use std::marker::PhantomData;
@@ -13,19 +13,18 @@ use toml::de::DeValue;
 use crate::base::{duration as lengths, size as sizes};
 use crate::filter::Patterns;
 
-/// The value as a whole number, if it is one.
 pub fn integer(value: &DeValue<'_>) -> Option<i64> {
     let number = value.as_integer()?;
     i64::from_str_radix(number.as_str(), number.radix()).ok()
 }
 
-/// The value as a number, if it is one.
+/// The value of a float or an integer; `None` for other types.
 pub fn number(value: &DeValue<'_>) -> Option<f64> {
     let float = value.as_float().and_then(|float| float.as_str().parse().ok());
     float.or_else(|| integer(value).map(|number| number as f64))
 }
 
-/// The items of a list; one without brackets is a list of one.
+/// The items of a list. A bare value is treated as a single-item list.
 pub fn items<'t, 'i>(value: &'t Spanned<DeValue<'i>>) -> &'t [Spanned<DeValue<'i>>] {
     match value.get_ref().as_array() {
         Some(items) => items,
@@ -38,7 +37,7 @@ pub fn pattern(text: &str) -> Result<(), String> {
     Patterns::new(&[text.to_owned()]).map(drop).map_err(|error| error.to_string())
 }
 
-/// Checks a command: a text, or a program with its arguments.
+/// Checks a command: either a string, or a list of a program and its arguments.
 pub fn command(value: &DeValue<'_>) -> Result<(), String> {
     let text = |word: &DeValue<'_>| word.as_str().map(str::to_owned);
     let is_command = match value {
@@ -51,11 +50,11 @@ pub fn command(value: &DeValue<'_>) -> Result<(), String> {
         }
         value => value.as_str().is_some_and(|text| !text.trim().is_empty()),
     };
-    // Without a reason, the message describes the expected value.
+    // An empty error gives the default message, which describes the expected value.
     if is_command { Ok(()) } else { Err(String::new()) }
 }
 
-/// For serde: a list, or its only item without brackets.
+/// Deserialises a list, or a single item written without brackets.
 pub fn list<'de, T: Deserialize<'de>, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<T>, D::Error> {
     struct OneOrMany<T>(PhantomData<T>);
     impl<'de, T: Deserialize<'de>> Visitor<'de> for OneOrMany<T> {
@@ -65,7 +64,7 @@ pub fn list<'de, T: Deserialize<'de>, D: Deserializer<'de>>(deserializer: D) -> 
             f.write_str("a list")
         }
 
-        // Not `untagged`, which would hide the mistakes inside.
+        // An `untagged` enum would hide errors inside the items.
         fn visit_seq<A: SeqAccess<'de>>(self, items: A) -> Result<Vec<T>, A::Error> {
             Vec::deserialize(SeqAccessDeserializer::new(items))
         }
@@ -85,7 +84,7 @@ pub fn list<'de, T: Deserialize<'de>, D: Deserializer<'de>>(deserializer: D) -> 
     deserializer.deserialize_any(OneOrMany(PhantomData))
 }
 
-/// For serde: bytes, as a number or as text such as `"100M"`.
+/// Deserialises a size in bytes, from a number or a string such as `"100M"`.
 pub fn size<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D::Error> {
     #[derive(Deserialize)]
     #[serde(untagged)]
@@ -99,7 +98,7 @@ pub fn size<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u64>, D
     }
 }
 
-/// For serde: text such as `"1h30m"`.
+/// Deserialises a duration such as `"1h30m"`.
 pub fn duration<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<Duration>, D::Error> {
     let text = String::deserialize(deserializer)?;
     lengths::parse(&text).map(Some).map_err(D::Error::custom)

@@ -5,10 +5,11 @@
 //! determined when a run begins. One is the device node of a target disk: actions write `%{disk0}` for the
 //! disk, or `%{disk0:2}` for its second partition. The other is secrets, which actions only name.
 //!
-//! There are two classes of actions. Changes to a disk *last*: they are done once. Changes to the running
-//! machine (a loop device, a mount, an opened LUKS container) are lost when it restarts, so these actions
-//! are `volatile`. They have a `check` and a `release`, are checked again whenever a run that needs them
-//! begins or continues, and are released in reverse order at the end of the run, whatever its result.
+//! There are two classes of actions. Changes to a disk are *persistent*, so they are made once. Changes to
+//! the running machine (a loop device, a mount, an opened LUKS container) are lost on reboot, so those
+//! actions are `volatile`. Volatile actions have a `check` and a `release`. They are checked again whenever a
+//! run that needs them starts or resumes, and are released in reverse order at the end of the run, whatever
+//! its result.
 //!
 //! Execution, journals and consent are in `plan`; `rebuild` decides which actions a machine needs.
 
@@ -21,9 +22,9 @@ use crate::sys::child::Ending;
 use crate::sys::command::Finished;
 use crate::system::rebuild::rewrite::Rewrite;
 
-/// The beginning of the paths of an action's temporary files and mounts.
+/// Path prefix for an action's temporary files and mounts.
 pub const SCRATCH: &str = "/run/lifeboat-";
-/// The longest command line in an error message.
+/// Maximum length of a command line quoted in an error message.
 const BRIEF_MAX_BYTES: usize = 60;
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -31,47 +32,47 @@ const BRIEF_MAX_BYTES: usize = 60;
 pub struct Action {
     /// Unique within a plan, and always the same for the same state: `mkfs:/boot`.
     pub id: String,
-    /// For the user: "make the ext4 file system of /boot".
+    /// A human-readable title: "make the ext4 file system of /boot".
     pub title: String,
-    /// The part of the machine that it belongs to.
+    /// The part of the machine that this action restores.
     pub stage: Stage,
     pub operation: Operation,
-    /// Finds out if the action is already done: after an interruption, and always before a volatile action.
+    /// Tests whether the action is already done. Runs after an interruption and before any volatile action.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub check: Option<Check>,
-    /// The names of the target disks that it overwrites, wholly or partly.
+    /// The names of the target disks that this action overwrites, wholly or partly.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub destroys: Vec<String>,
-    /// The database file that it creates or replaces, as a path of this machine.
+    /// The local path of the database file that this action creates or replaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub writes: Option<String>,
-    /// The number of rows that it must find in a loaded database.
+    /// The number of rows that this action expects in a loaded database.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rows: Option<u64>,
     /// True if the action can simply be repeated after an interruption. Otherwise, if the check says that it
     /// is not done, a person must decide.
     pub repeatable: bool,
-    /// True if its effect ends with the running system; see above.
+    /// True if the effect is lost on reboot; see the module documentation.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub volatile: bool,
     /// Commands that undo a volatile action, in order.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub release: Vec<CommandLine>,
-    /// Ids of the actions that must be done before.
+    /// Ids of the actions that must succeed first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub needs: Vec<String>,
-    /// Ids of the actions that must have ended before, even if they failed.
+    /// Ids of the actions that must finish first, successfully or not.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fallback: Option<Fallback>,
 }
 
-/// Commands that replace those of an action if an earlier one has failed.
+/// Alternative commands that an action runs if an earlier action has failed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Fallback {
-    /// The id of that action, which is among `after`.
+    /// The id of the earlier action, which is also listed in `after`.
     pub without: String,
     pub commands: Vec<CommandLine>,
 }
@@ -102,7 +103,7 @@ impl Action {
         }
     }
 
-    /// The action to run instead of this one, given the ids for which `has_failed` is true.
+    /// The fallback action, if `has_failed` is true for the action that triggers it.
     pub fn instead(&self, has_failed: impl Fn(&str) -> bool) -> Option<Action> {
         let fallback = self.fallback.as_ref().filter(|fallback| has_failed(&fallback.without))?;
         Some(Action { operation: fallback.commands.clone().into(), ..self.clone() })
@@ -119,17 +120,17 @@ impl From<Vec<CommandLine>> for Operation {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Stage {
-    /// Attaches the targets; partitions, md, LUKS, LVM.
+    /// Attaches the target disks, and creates partitions and the md, LUKS and LVM layers.
     Disks,
     FileSystems,
     Users,
     Packages,
     Files,
-    /// Settings that depend on the hardware; boot loader; initramfs.
+    /// Hardware-dependent settings, the boot loader and the initramfs.
     Boot,
     Services,
     Databases,
-    /// Commands of the plan file.
+    /// Commands from the plan file.
     Custom,
 }
 
@@ -139,28 +140,28 @@ pub enum Operation {
     /// Runs commands one after another, and stops at the first that fails.
     Run { commands: Vec<CommandLine> },
     /// Finds the target disk by its identity, or creates the image if necessary and attaches it to a loop
-    /// device. Tells the kernel its partitions (`partx --update`, because not every kernel reads tables
-    /// itself) and binds its name. Its release detaches what it attached.
+    /// device. Then registers the partitions with the kernel (`partx --update`, because not every kernel
+    /// reads tables itself) and binds the disk's name. Releasing the action detaches whatever it attached.
     Attach(TargetDisk),
-    /// Writes a whole file beside its place, then renames it. Creates missing parent directories.
+    /// Writes a temporary file and renames it into place. Creates missing parent directories.
     WriteFile {
-        /// The directory below which `path` is resolved; no link leads out of it.
+        /// The directory in which `path` is resolved; symlinks cannot escape it.
         root: String,
         /// Absolute, as seen from `root`.
         path: String,
         contents: String,
-        /// Its permissions, such as `0o644`.
+        /// The file's permissions, such as `0o644`.
         mode: u32,
     },
     /// Changes an existing file in place; does nothing if it is missing.
     RewriteFile {
-        /// The directory below which `path` is resolved; no link leads out of it.
+        /// The directory in which `path` is resolved; symlinks cannot escape it.
         root: String,
         /// Absolute, as seen from `root`.
         path: String,
         rewrite: Rewrite,
     },
-    /// Restores files of the plan's snapshot to their own places below `target`.
+    /// Restores files from the plan's snapshot to their original paths below `target`.
     RestoreFiles {
         target: String,
         /// Only files that match one of these patterns, in gitignore syntax.
@@ -172,7 +173,7 @@ pub enum Operation {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TargetDisk {
-    /// Its name in commands: `disk0` for `%{disk0}`.
+    /// The name used in command placeholders: `disk0` for `%{disk0}`.
     pub name: String,
     pub place: Place,
     pub size_bytes: u64,
@@ -185,7 +186,7 @@ pub enum Place {
     Device(DiskIdentity),
     /// A file on this machine that contains a whole disk.
     Image {
-        /// Absolute.
+        /// An absolute path.
         path: String,
     },
 }
@@ -207,18 +208,18 @@ pub struct DiskIdentity {
     pub wwn: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub serial: Option<String>,
-    /// The model is only for display: several disks in a machine may have the same.
+    /// For display only: several disks in a machine may be the same model.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub model: Option<String>,
-    /// Its node when it was examined: `/dev/sda`. It only identifies a disk without WWN and serial number (a
-    /// loop device, a virtual disk), and then the user is told.
+    /// The device node when the disk was examined: `/dev/sda`. Used for identification only if the disk has
+    /// neither a WWN nor a serial number (a loop device, a virtual disk), in which case the user is warned.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub path: Option<String>,
 }
 
 impl DiskIdentity {
-    /// True if this identifies `disk`: all numbers given here must match, and a number that the disk does
-    /// not report never does. Without numbers, the path decides.
+    /// True if `self` identifies `disk`: whichever of WWN and serial number are set must match, and a value
+    /// that `disk` lacks is a mismatch. If neither is set, the paths are compared.
     pub fn names(&self, disk: &DiskIdentity) -> bool {
         let agrees = |own: &Option<String>, other: &Option<String>| {
             own.as_ref().map(|own| other.as_ref().is_some_and(|other| same_number(own, other)))
@@ -229,12 +230,12 @@ impl DiskIdentity {
         }
     }
 
-    /// True if either identifies the other, for two disks in a plan whose identities may both be incomplete.
+    /// True if either identity matches the other. Used for disks in a plan, where both may be incomplete.
     pub fn may_be(&self, other: &DiskIdentity) -> bool {
         self.names(other) || other.names(self)
     }
 
-    /// True if only its path distinguishes it from others.
+    /// True if the disk can be identified only by its path.
     pub fn is_anonymous(&self) -> bool {
         self.wwn.is_none() && self.serial.is_none()
     }
@@ -278,7 +279,7 @@ pub struct CommandLine {
     /// The root directory for the command; the machine's own if `None`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chroot: Option<String>,
-    /// The account to run as, by name (inside `chroot` if set); the current one if `None`.
+    /// The user to run as (looked up inside `chroot` if set); the current user if `None`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user: Option<String>,
     /// Exit statuses that count as success, besides 0.
@@ -295,7 +296,7 @@ pub enum Stdin {
     #[default]
     Nothing,
     Text(String),
-    /// The secret of this name. The executor asks for it, and neither shows nor stores it.
+    /// The named secret. The executor asks for it, and neither shows nor stores it.
     Secret(String),
     /// A file of the plan's snapshot, such as a dump.
     Entry(String),
@@ -312,7 +313,7 @@ impl Stdin {
 pub enum Check {
     /// Done if the command ends with status 0.
     Succeeds(CommandLine),
-    /// Done if the command ends with status 0 and prints exactly this text, apart from surrounding blanks.
+    /// Done if the command exits with 0 and prints exactly this text, ignoring surrounding whitespace.
     Prints { command: CommandLine, text: String },
 }
 
@@ -321,7 +322,7 @@ impl CommandLine {
         Self { argv: words.into_iter().map(Into::into).collect(), ..Self::default() }
     }
 
-    /// True if the program ended as it should.
+    /// True if the program succeeded or exited with a status listed in `accept`.
     pub fn is_accepted(&self, finished: &Finished) -> bool {
         let is_other = |status: i32| self.accept.contains(&status);
         finished.is_success()
@@ -343,13 +344,13 @@ impl CommandLine {
         self
     }
 
-    /// Accepts `statuses` as success, beside 0.
+    /// Treats `statuses` as success, in addition to 0.
     pub fn accepts(mut self, statuses: &[i32]) -> Self {
         self.accept = statuses.to_vec();
         self
     }
 
-    /// Names the command in an error message. A long command line would hide the reason.
+    /// A short form of the command for error messages, where a long line would obscure the cause.
     fn brief(&self) -> String {
         let line = CommandLine::new(&self.argv).display();
         match self.argv.first() {
@@ -358,7 +359,7 @@ impl CommandLine {
         }
     }
 
-    /// Says why the command failed. Our own scripts, which name themselves `sh`, print their reason.
+    /// Explains why the command failed. For our own scripts (`$0` is `sh`), this is just their stderr.
     pub fn failure(&self, finished: &Finished) -> String {
         let is_ours = matches!(&self.argv[..], [_, flag, _, name, ..] if flag == "-c" && name == "sh");
         let has_exited = finished.cut.is_none() && matches!(finished.ending, Ending::Exited(_));
@@ -373,7 +374,7 @@ impl CommandLine {
         self.display_with("SNAPSHOT")
     }
 
-    /// Like `display`, with the name of the snapshot that it reads from.
+    /// Like `display`, but names the snapshot that the command reads from.
     pub fn display_with(&self, snapshot: &str) -> String {
         let mut words = Vec::new();
         if let Some(root) = &self.chroot {
@@ -436,7 +437,7 @@ impl Bindings {
         self.0.get(name).map(String::as_str)
     }
 
-    /// Replaces all placeholders in `word` by device nodes, not other braces, as in `curl -w %{http_code}`.
+    /// Replaces disk placeholders in `word` with device nodes. Leaves others, like curl's `%{http_code}`.
     pub fn resolve(&self, word: &str) -> Result<String, Unbound> {
         let mut resolved = String::with_capacity(word.len());
         let mut rest = word;

@@ -17,12 +17,12 @@ pub struct FreezeSpec {
     pub freeze: Vec<String>,
     /// Shell commands that thaw, in order. They may also run if freezing failed.
     pub thaw: Vec<String>,
-    /// Longest time that anything is frozen, counted from before the first command.
+    /// Maximum time that anything stays frozen, measured from before the first command.
     pub deadline: Duration,
     pub variables: Vec<(String, String)>,
 }
 
-/// Freezing or thawing failed; the commands that thaw were run in any case.
+/// Freezing or thawing failed. The thaw commands were run regardless.
 #[derive(Debug, thiserror::Error)]
 pub enum FreezeError {
     /// The watchdog could not be started, so nothing was frozen.
@@ -43,9 +43,9 @@ pub struct Frozen {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Thawed {
-    /// False if the deadline came first.
+    /// False if the deadline passed before the thaw was requested.
     pub in_time: bool,
-    /// Longest time that it can have been frozen.
+    /// An upper bound on the time spent frozen.
     pub after: Duration,
 }
 

@@ -1,4 +1,4 @@
-//! Floor 6: the state of a whole machine: captures, shows, compares and rebuilds it.
+//! Floor 6: captures, shows, compares and rebuilds the state of a whole machine.
 //!
 //! [`model`] is the state as data, shared by all other parts. [`capture`] reads it from a machine, with
 //! [`parse`] for the output of programs; [`diff`] compares two states. [`rebuild`] turns a captured state

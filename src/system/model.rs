@@ -72,7 +72,7 @@ pub struct SystemState {
 pub struct CollectorReport {
     pub name: String,
     pub outcome: Outcome,
-    /// Facts that could not be determined, with the reason, as sentences.
+    /// Human-readable warnings that say what could not be captured and why.
     pub warnings: Vec<String>,
     pub milliseconds: u64,
 }
@@ -82,7 +82,7 @@ pub struct CollectorReport {
 pub enum Outcome {
     Complete,
     Partial,
-    /// The machine has nothing of this kind, or it cannot be determined for that root.
+    /// The machine has nothing of this kind, or it cannot be captured from this root directory.
     Absent,
     #[default]
     Failed,
@@ -93,20 +93,20 @@ pub enum Outcome {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RawFile {
-    /// Its path below [`DIRECTORY`], such as `files/etc/fstab` or `outputs/lsblk.json`.
+    /// The path below [`DIRECTORY`], such as `files/etc/fstab` or `outputs/lsblk.json`.
     pub path: String,
-    /// Its origin: an absolute path, or a command line.
+    /// The absolute path or command line that the contents came from.
     pub source: String,
     pub size_bytes: u64,
-    /// BLAKE3 of its bytes, in hexadecimal.
+    /// BLAKE3 of the contents, in hexadecimal.
     pub hash: String,
-    /// Permissions of the original, 0 for an output.
+    /// Permissions of the original file; 0 for program output.
     pub mode: u32,
-    /// Owner and group of the original, by number.
+    /// The uid and gid of the original file.
     pub owner: (u32, u32),
-    /// True if it contains secrets, and may only be stored in encrypted snapshots.
+    /// True if the file contains secrets and may only be stored in encrypted snapshots.
     pub is_secret: bool,
-    /// True if it was too long and the end is missing.
+    /// True if the file was too long and was truncated.
     pub is_cut: bool,
 }
 
@@ -124,7 +124,7 @@ impl SystemState {
         Ok(value)
     }
 
-    /// Reads a document; `whence` is its name in errors.
+    /// Parses a document. `whence` names its source in error messages.
     pub fn from_json(bytes: &[u8], whence: &str) -> Result<Self, ModelError> {
         let whence = || whence.to_owned();
         if bytes.len() as u64 > limits::SYSTEM_STATE_MAX_BYTES {
@@ -154,7 +154,7 @@ struct Schema {
     schema: String,
 }
 
-/// Removes nulls and empty texts, lists and maps from maps, innermost first; lists keep their length.
+/// Recursively removes fields that are null or empty, innermost first. List items are never removed.
 fn leave_out_empty(value: &mut Value) {
     let says_nothing = |value: &Value| match value {
         Value::Null => true,
@@ -175,7 +175,7 @@ fn leave_out_empty(value: &mut Value) {
 
 #[derive(Debug, thiserror::Error)]
 pub enum ModelError {
-    /// It is not valid JSON, or does not match the schema.
+    /// The document is not valid JSON, or does not match the schema.
     #[error("{whence} does not contain a machine's state")]
     Decode {
         whence: String,
@@ -203,7 +203,7 @@ impl ModelError {
     }
 }
 
-/// A value that must not be shown: a password's hash, a variable of a container.
+/// A value that must not be shown, such as a password hash or a container's environment variable.
 ///
 /// It is only written in full if the document stays encrypted.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -217,7 +217,7 @@ impl Sensitive {
         Self(value.into())
     }
 
-    /// The value; `None` if it was removed.
+    /// The value; `None` if it was redacted.
     pub fn expose(&self) -> Option<&str> {
         (self.0 != Self::REDACTED).then_some(self.0.as_str())
     }

@@ -38,7 +38,7 @@ use crate::sys::lock::{Lock, LockError, holder};
 /// How long an interrupted backup may take to finish its uploads.
 const UPLOAD_GRACE: Duration = Duration::from_secs(15);
 
-/// How often a backup starts over because a garbage collection has invalidated it.
+/// Maximum number of restarts after a prune has invalidated the backup.
 const RESTARTS_MAX: usize = 5;
 
 /// Take a snapshot of files, or of a program's output
@@ -259,12 +259,12 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         let result =
             if args.reading.dry_run { preview(args, context, job) } else { run_one(args, context, job) };
         if several {
-            // Notifications about one job need not wait for the others.
+            // Send this job's notifications now, without waiting for the other jobs.
             notifying::finish(context, ErrorKind::Interrupted.exit_status());
         }
         match result {
             Ok(Outcome::Done) => {}
-            // Unread sources are worse than replicas that are behind.
+            // A partial backup takes precedence over lagging replicas.
             Ok(told) if worst != Some(Outcome::Told(ErrorKind::Partial)) => worst = Some(told),
             Ok(_) => {}
             Err(failure) if several && failure.kind() != ErrorKind::Interrupted => {
@@ -299,7 +299,7 @@ fn run_one(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResul
     let result = match job {
         Some(job) => hooks::around(context, job, work),
         None => {
-            // A read from a dead mount may block forever, and there is nothing to undo.
+            // Force an exit after an interrupt: reading a dead mount may hang, and there is nothing to undo.
             let interrupted = ErrorKind::Interrupted.exit_status();
             let _deadline = Deadline::start(context.interrupt_flag(), UPLOAD_GRACE, interrupted);
             work().map(|done| done.outcome)
@@ -313,9 +313,9 @@ fn run_one(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResul
     result
 }
 
-/// Raises an alarm if far more has changed or gone than usual: by ransomware, or an unmounted disk.
+/// Raises an alarm on unusually many changes or deletions, as caused by ransomware or an unmounted disk.
 fn tell_suspicion(context: &Context, activity: &mut Activity) {
-    // Backups by hand often have different sources, so they are not compared.
+    // Ad hoc backups often have different sources, so only jobs are compared.
     let before = activity.job.as_ref().and_then(|_| activity.record(context));
     let Some(text) = before.and_then(|before| suspicion(&before, &activity.figures)) else { return };
     context.output.warning(&format!("{}: {text}", activity.name));
@@ -329,7 +329,7 @@ fn tell_suspicion(context: &Context, activity: &mut Activity) {
     activity.figures.suspicion = Some(text);
 }
 
-/// Prevents a second run of a job, which might stop an application that the first is about to start.
+/// Prevents concurrent runs of a job: one might stop an application that the other is about to start.
 fn lock_job(context: &Context, name: &str) -> Result<Lock, Failure> {
     let directory = context.state_dir()?.join("jobs");
     create_private_dir(&directory)?;
@@ -416,7 +416,8 @@ fn until_it_counts(
     Ok(protected(context, task, repository.clone(), resolved, around)??)
 }
 
-/// Backs up within the job's protection, and ends it. The outer error is its own, the inner the backup's.
+/// Runs the backup inside the job's `Protection`. The outer error comes from setting up the protection, the
+/// inner error from the backup.
 fn protected(
     context: &Context,
     task: &Task<'_>,

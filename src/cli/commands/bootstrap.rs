@@ -1,4 +1,4 @@
-//! `lifeboat bootstrap`: gives an empty machine the configuration that a lost one had.
+//! `lifeboat bootstrap`: restores a lost machine's configuration onto an empty machine.
 //!
 //! It needs a repository's address and a key, and ends with the commands to type next. Anything that cannot
 //! be restored is reported and does not stop the rest: the data can be restored without any configuration.
@@ -60,7 +60,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     bring_back(args, None, context)
 }
 
-/// Does the work. If the passphrase is in a file of a `kit`, the configuration names that file from now on.
+/// Runs the bootstrap. If `kit` is a kit's passphrase file, the restored configuration is pointed at it.
 pub fn bring_back(args: &Args, kit: Option<&Path>, context: &Context) -> CommandResult {
     let (url, repository) = open(args, context)?;
     let path = destination(context)?;
@@ -104,7 +104,7 @@ pub fn bring_back(args: &Args, kit: Option<&Path>, context: &Context) -> Command
     if context.output.json {
         context.output.document(&document)?;
     } else {
-        // The fingerprint in the format of `init`, for comparison.
+        // Format the fingerprint as `init` does, so that the two can be compared.
         let mut text = format!(
             "opened {}, fingerprint {}\n",
             escape::text(&document.location),
@@ -132,7 +132,7 @@ pub fn bring_back(args: &Args, kit: Option<&Path>, context: &Context) -> Command
     Ok(if document.problems.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
 }
 
-/// The repository with its address.
+/// Opens the repository and returns it with its URL.
 fn open(args: &Args, context: &Context) -> Result<(String, Repository), Failure> {
     let mut choice = match &args.url {
         Some(url) => context.other_repository(url, &OtherKeys::default())?,
@@ -144,17 +144,17 @@ fn open(args: &Args, context: &Context) -> Result<(String, Repository), Failure>
     Ok((choice.url, repository))
 }
 
-/// The destination of the configuration: the file in use, or the first of the usual places.
+/// Where to write the configuration: the file in use, or else the first default location.
 pub fn destination(context: &Context) -> Result<PathBuf, Failure> {
     let used = settings::locate(context.global.config.as_deref(), &context.environment);
     let path = used.or_else(|| settings::usual_places(&context.environment).into_iter().next());
     let path = path
         .ok_or_else(|| Failure::usage("there is no directory for a configuration; name one with --config"))?;
-    // A relative name has no directory that could be created.
+    // Make the path absolute: a bare file name has no parent directory to create.
     Ok(absolute(path))
 }
 
-/// All published files of `host`, and all runbooks, with the paths where they belong.
+/// Fetches all runbooks and the files published by `host`, each with its destination path.
 fn fetch(
     host: Option<&str>,
     path: &Path,

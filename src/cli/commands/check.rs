@@ -112,7 +112,7 @@ fn parse_shard(text: &str) -> Result<(u32, u32), String> {
     }
 }
 
-/// Most lists of verified packs; with more, a check merges them.
+/// Number of verified-pack lists at which a check merges them.
 const LISTS_MAX: usize = 8;
 
 /// The value of `--accept` that withdraws everything accepted.
@@ -131,8 +131,9 @@ struct Document<'a> {
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let mut activity = Activity::of_repository("check", &context.repository(None)?);
     let looked = look(args, context, &mut activity);
-    // Damage found by reading packs is a separate problem: every check remembers it, and it ends when no
-    // check does any more. Other problems, such as a network failure, end with the next successful check.
+    // Damage found by reading packs is tracked as a separate problem: later checks keep reporting it, and it
+    // is resolved only once they stop. Other problems, such as a network failure, are resolved by the next
+    // successful check.
     let of_contents = Activity { matter: Some(format!("{}/data", activity.name)), ..activity.clone() };
     let is_of_contents = matches!(&looked, Ok((Outcome::Told(ErrorKind::Damage), true)));
     let result = looked.map(|(outcome, _)| outcome);
@@ -165,7 +166,7 @@ impl Args {
     }
 }
 
-/// Checks; returns the outcome, and true if all damage was found by reading packs.
+/// Runs the check. Returns the outcome and whether all damage was found by reading packs.
 fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outcome, bool), Failure> {
     let options = args.options();
     let interrupt = context.interrupt()?;
@@ -217,7 +218,7 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     Ok((report.failure().map_or(compared, Outcome::Told), report.is_of_contents()))
 }
 
-/// The figures of a check, for the record. Packs count as read only if nothing else was left unchecked.
+/// The metrics to record for a check. Packs count as read only if nothing was left unchecked.
 fn measured(report: &CheckReport, read_data: ReadData) -> Figures {
     let read_part = match read_data {
         ReadData::All => Some((1, 1)),
@@ -232,8 +233,8 @@ fn measured(report: &CheckReport, read_data: ReadData) -> Figures {
     }
 }
 
-/// Applies accepted damage, and records new damage in the repository, if possible, where every host sees it.
-/// Returns false if nothing is wrong with an object that was to be accepted.
+/// Applies `--accept` and records new damage, if possible in the repository so that every host sees it.
+/// Returns false if `--accept` named an undamaged object.
 fn remember(
     args: &Args,
     context: &Context,

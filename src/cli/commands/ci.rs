@@ -1,6 +1,6 @@
-//! `lifeboat ci`: pipelines that rehearse a restore in the place where people already look at test results.
+//! `lifeboat ci`: generates CI pipelines that rehearse a restore and report it like any other test.
 //!
-//! Every system runs the same two scripts; only what is around them differs.
+//! Every CI system runs the same two scripts; only the surrounding template differs.
 
 use clap::ValueEnum;
 

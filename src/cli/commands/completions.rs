@@ -20,13 +20,13 @@ pub struct Args {
     pub shell: Shell,
 }
 
-/// `root` is the whole command line.
+/// `root` is the top-level clap command.
 pub fn run(args: &Args, context: &Context, mut root: clap::Command) -> CommandResult {
     let script = script(args.shell, &mut root);
     context.output.write(|out| out.write_all(&script))
 }
 
-/// Every script with the name that its shell looks for.
+/// The completion script for every shell, with the file name that shell expects.
 pub fn files(mut root: clap::Command) -> Vec<(String, Vec<u8>)> {
     let name = |shell| match shell {
         Shell::Zsh => "_lifeboat".to_owned(),

@@ -92,12 +92,12 @@ fn list(path: &Path, mistakes: &[Mistake], context: &Context) -> CommandResult {
     context.output.text(&text)
 }
 
-/// Attempts while a configuration is checked: a store that does not answer should not delay it for long.
+/// Request attempts during `config check`; few, so that an unresponsive store causes little delay.
 const ATTEMPTS: u32 = 2;
 
 /// `config publish`: keeps the configuration in the repository, so that it survives the loss of the site.
 pub fn publish_files(path: &Path, context: &Context) -> CommandResult {
-    // Reports all mistakes: a broken configuration would be of no use in a disaster.
+    // Validate first: a broken configuration would be useless in a disaster.
     context.settings()?;
     let files = SiteFiles::read(path, context)?;
     let rows = publish(&files, &context.repository(None)?, context)?;
@@ -114,7 +114,7 @@ pub fn publish_files(path: &Path, context: &Context) -> CommandResult {
     Ok(if files.left_out.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
 }
 
-/// Publishes a valid configuration that has changed, if there is a key. Failures are only remarks.
+/// Publishes a valid configuration if it has changed and names a key. A failure only prints a note.
 pub fn after_check(path: &Path, context: &Context) {
     if let Err(failure) = keep_up(path, context) {
         context.output.note(&format!(
@@ -126,7 +126,7 @@ pub fn after_check(path: &Path, context: &Context) {
 }
 
 fn keep_up(path: &Path, context: &Context) -> Result<(), Failure> {
-    // A file given by name may be a draft, and without a repository it cannot be stored.
+    // A file given with `--config` may be a draft; without a repository there is nowhere to publish.
     if context.global.config.is_some() || context.settings()?.repository.is_empty() {
         return Ok(());
     }

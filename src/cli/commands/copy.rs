@@ -27,7 +27,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::{escape, format};
 
-/// Most lost paths that are printed for one snapshot.
+/// Maximum number of lost paths printed per snapshot.
 const SHOWN: usize = 10;
 
 /// Copy snapshots into another repository
@@ -136,7 +136,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     remember_met(context, &indexed);
     let state = if args.dry_run { None } else { replicas::finish(&client, interrupt) };
     replicas::warn(context, &client, state.as_ref());
-    // Even after a failure, because finished copies exist.
+    // Report even after a failure, because some copies may have completed.
     let document = Document {
         schema: "lifeboat.copy/1",
         to: client.location(),

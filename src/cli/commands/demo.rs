@@ -28,7 +28,7 @@ use crate::sys::command::{Input, Invocation};
 use crate::sys::file::atomic_write;
 use crate::text::{escape, format};
 
-/// Longest output of a step that is kept for the document.
+/// Maximum output captured per step for the JSON document.
 const OUTPUT_MAX_BYTES: usize = 16 << 20;
 const DIFFERENCES_SHOWN: usize = 20;
 
@@ -206,7 +206,7 @@ impl Demo<'_> {
     /// Creates the age identity that opens the repository, and returns its public key.
     fn make_key(&self) -> Result<String, Failure> {
         let identity = Identity::generate();
-        // Only the owner can open the directory, and so the file in it.
+        // The key needs no special mode: only the owner can enter its directory.
         atomic_write(&self.place.path.join("key.txt"), identity.to_secret_text().expose().as_bytes())
             .map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
         Ok(identity.to_recipient().to_string())

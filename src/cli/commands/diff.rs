@@ -87,7 +87,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let flushed = out.flush();
     opened.finish();
     let summary = match result {
-        // The failure of the first side suggests similar paths.
+        // Look the path up in the old snapshot to get an error that suggests similar paths.
         Err(BrowseError::NotFound { .. }) => {
             choosing::expect_path(&reading, &old_snapshot, old.path.as_deref(), ("ls", &[]))?;
             result?
@@ -163,7 +163,7 @@ fn write_change(out: &mut dyn Write, change: &Change, json: bool) -> io::Result<
     writeln!(out, "{sign}  {}{details}", escape::text(&change.path))
 }
 
-/// The new and old number of bytes.
+/// Describes the entry's size and how it changed.
 fn contents(change: &Change) -> Option<String> {
     match (change.change, change.old_bytes, change.new_bytes) {
         (ChangeKind::Metadata, ..) | (_, None, None) => None,

@@ -86,7 +86,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     }
     match report.failure() {
         None => Ok(Outcome::Done),
-        // Each was named in a warning.
+        // Each incomplete file was already reported in a warning.
         Some(ErrorKind::Partial) => Ok(Outcome::Told(ErrorKind::Partial)),
         Some(kind) => {
             let paths: Vec<&str> =

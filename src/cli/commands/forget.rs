@@ -85,7 +85,7 @@ fn parse_simulation(text: &str) -> Result<Duration, String> {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let repository = forget(args, context).inspect_err(|failure| {
-        // The prune that was to follow has failed with it.
+        // Report the prune that would have followed as failed too.
         if args.prune
             && failure.kind() != ErrorKind::Usage
             && let Ok(choice) = context.repository(None)
@@ -118,7 +118,7 @@ fn forget(args: &Args, context: &Context) -> Result<Repository, Failure> {
     if args.acts() && !forgotten.is_empty() {
         let new = New { deed: Deed::Forget, snapshots: forgotten.clone(), until: None, undoes: Vec::new() };
         decide(client, keyring, new, now)?;
-        // Otherwise `status` would still show older data.
+        // Refresh the local records, or `status` would show stale data.
         let title = context.repository(job)?.title();
         if let Err(failure) = health::learn(context, &repository, &title) {
             context.output.warning(&format!("`lifeboat status` cannot show this: {}", failure.message()));

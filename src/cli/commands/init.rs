@@ -28,7 +28,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::escape;
 
-/// The folder that an interrupted `init` leaves.
+/// The directory that an interrupted `init` leaves behind.
 const KEYS: &str = "keys/";
 
 /// Create a repository
@@ -73,8 +73,8 @@ pub struct Args {
     pub label: Option<String>,
 }
 
-/// Refuses an invalid address, and a directory with any files except those of an interrupted `init`. Other
-/// files in it might later be reported as damage, or deleted with the repository.
+/// Refuses an invalid URL, or a directory that holds anything but the remains of an interrupted `init`.
+/// Unrelated files might later be reported as damage, or be deleted with the repository.
 fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
     let Some(directory) = check_url(url)? else { return check_bucket(url, choice, context) };
     let shown = escape::path(&directory);
@@ -95,12 +95,12 @@ fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Resul
     }
 }
 
-/// How often to repeat the query for names in a bucket, and the wait before it.
+/// Retries when listing a bucket, and the delay before each retry.
 const NAMES_TRIES: u32 = 8;
 const NAMES_WAIT: Duration = Duration::from_millis(500);
 
-/// Refuses a bucket, or a prefix of it, with foreign objects. `repo::init` handles the remains of a
-/// repository, because it can say how to recover that.
+/// Refuses a bucket or prefix that holds unrelated objects. The remains of a repository are left to
+/// `repo::init`, which can explain how to recover them.
 fn check_bucket(url: &str, choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
     let options = S3Options::parse(url.trim_start_matches("s3://")).map_err(Failure::usage)?;
     let client = choice.open(url, false).and_then(Client::new)?.heeding(context.interrupt_flag());
@@ -180,7 +180,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     }
     if !context.output.quiet {
         let slots: Vec<String> = recipients.iter().map(SlotRecipient::describe).collect();
-        // The address of one of several replicas would leave the others out.
+        // Prefer the repository's name: the URL of one replica would bypass the others.
         let next = choice.name.as_ref().unwrap_or(&choice.url);
         context.output.text(&format!(
             "made a repository at {}\nid           {}\nfingerprint  {fingerprint}\nopens with   \

@@ -201,7 +201,7 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
 }
 
 impl NewPassphraseArgs {
-    /// The new passphrase; `None` if no flag names one.
+    /// The new passphrase; `None` if no flag gives a source for it.
     pub fn read(&self) -> Result<Option<SecretText>, Failure> {
         let file = self.new_passphrase_file.clone().map(PassphraseSource::File);
         let source = file.or_else(|| self.new_passphrase_command.clone().map(PassphraseSource::Command));
@@ -247,7 +247,7 @@ pub fn read_recipients(texts: &[String]) -> Result<Vec<SlotRecipient>, Failure> 
     Ok(recipients)
 }
 
-/// A slot's label: the given one if it is valid, else `fallback`.
+/// A slot's label: `given`, which must be valid, or else a sanitised `fallback`.
 pub fn slot_label(given: Option<&str>, fallback: &str) -> Result<String, Failure> {
     match given {
         Some(label) if is_label(label) => Ok(label.to_owned()),

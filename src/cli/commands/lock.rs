@@ -243,7 +243,7 @@ fn look(place: &Place) -> Result<Row, StoreError> {
             .map(|(mode, days)| DefaultRetention { mode: mode.as_str(), days }),
         policy: place.policy().map(policy),
         objects: (current.clone().count() + listed.len()) as u64,
-        // A server may report any size.
+        // Saturate, because a server may report any size.
         bytes: current
             .map(|version| version.size)
             .chain(listed.iter().map(|meta| meta.size))

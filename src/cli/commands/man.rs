@@ -11,7 +11,7 @@ use crate::cli::plain_manual::plain;
 use crate::schema::mistake::nearest;
 use crate::text::escape;
 
-/// Restores without Lifeboat; part of the program, so that it can be stored with the key at any time.
+/// The script that restores without Lifeboat. Embedded so that it can always be saved with the key.
 pub const RESTORE_SCRIPT: &str = include_str!("../../../fixtures/restore.py");
 
 /// Print a manual page, or write all of them
@@ -42,7 +42,7 @@ pub struct Args {
     pub directory: Option<PathBuf>,
 }
 
-/// `root` is the whole command line.
+/// `root` is the top-level clap command.
 pub fn run(args: &Args, context: &Context, root: clap::Command) -> CommandResult {
     let pages = manual::pages(root);
     match &args.directory {

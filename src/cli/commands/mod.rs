@@ -1,6 +1,7 @@
-//! One file per command, with its arguments, which calls the floors below.
+//! One file per command, holding its arguments and its calls into the lower layers.
 //!
-//! It resolves its arguments, calls the library, and shows the result as text or as one JSON document.
+//! Each command resolves its arguments, calls the library, and prints the result as text or as one JSON
+//! document.
 
 pub mod backup;
 pub mod bootstrap;

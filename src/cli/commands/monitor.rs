@@ -172,11 +172,11 @@ fn nagios(args: &NagiosArgs, context: &Context) -> CommandResult {
         }
         Ok(check(&health, Limits { warning: args.warning, critical: args.critical }))
     });
-    // An error says nothing about the backups.
+    // Report an error as UNKNOWN: it says nothing about the backups.
     let (state, text) =
         checked.unwrap_or_else(|failure| (State::Unknown, line(State::Unknown, failure.message())));
     context.output.text(&format!("{text}\n"))?;
-    // For Nagios, the numbers 1 to 3 have their own meaning.
+    // These kinds are chosen only for their exit statuses, 1 to 3, which Nagios interprets its own way.
     Ok(match state {
         State::Ok => Outcome::Done,
         State::Warning => Outcome::Told(ErrorKind::Failed),

@@ -222,7 +222,7 @@ fn flush(args: &FlushArgs, context: &Context) -> CommandResult {
     })
 }
 
-/// The only problem that nobody has acknowledged yet.
+/// The single unacknowledged problem; fails if there are none or several.
 fn only_open(notifier: &Notifier<'_>) -> Result<Entry, Failure> {
     let mut open = notifier.outbox.list()?.entries;
     open.retain(|entry| entry.is_open() && entry.acknowledged.is_empty());
@@ -262,7 +262,7 @@ fn ack(args: &AckArgs, context: &Context) -> CommandResult {
     Ok(Outcome::Done)
 }
 
-/// Longest text read from standard input.
+/// Maximum bytes read from standard input.
 const TEXT_MAX_BYTES: u64 = 64 << 10;
 
 pub fn send(args: &SendArgs, context: &Context) -> CommandResult {

@@ -20,9 +20,9 @@ use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::{escape, format};
 
-/// The default share of unused data if only the size of a run is limited.
+/// The default for `--max-unused` when only `--max-repack` is given.
 const MAX_UNUSED_PERCENT: f64 = 5.0;
-/// A week: a first backup may take days.
+/// How long to wait for running backups: a week, because a first backup may take days.
 const PATIENCE: Duration = Duration::from_secs(7 * 86_400);
 
 /// Free space by deleting data that no snapshot needs
@@ -85,7 +85,7 @@ pub struct Args {
     pub patience: Duration,
 }
 
-/// Like other percentages, but it may be 0.
+/// Like `parse_percent`, but also accepts 0%.
 fn parse_share(text: &str) -> Result<f64, String> {
     if text.trim() == "0%" { Ok(0.0) } else { parse_percent(text) }
 }
@@ -178,14 +178,14 @@ fn refuse_revoked(repository: &Repository) -> Result<(), Failure> {
     .hint("keep what you trust with `lifeboat undelete`, then run `lifeboat prune --delete-revoked`"))
 }
 
-/// Without any snapshot, everything would be deleted, although the records may only be lost.
+/// Refuses to prune without any snapshot: that would delete all data, yet the records may just be lost.
 fn refuse_without_snapshots(repository: &Repository) -> Result<(), Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
     if !client.list("snapshots/")?.is_empty() || client.list("packs/")?.is_empty() {
         return Ok(());
     }
     let visibility = Visibility::read(client, keyring)?;
-    // An earlier run has begun to delete what was forgotten, or the collector knows what is lost.
+    // Proceed if an earlier prune has started deleting, or if the ledger lets prune detect lost snapshots.
     if visibility.epoch.doomed.is_some() || !visibility.ledger.is_empty() {
         return Ok(());
     }

@@ -16,7 +16,7 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::text::{escape, format};
 
-/// Most objects listed by name without `--verbose`.
+/// Maximum number of objects listed by name without `--verbose`.
 const SHOWN: usize = 10;
 const NAMED_MAX: usize = 100_000;
 
@@ -78,7 +78,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(if failed { Outcome::Told(ErrorKind::Failed) } else { Outcome::Done })
 }
 
-/// Suggests a time to go back to, because none was given.
+/// Suggests a value for the missing `--as-of`.
 fn ask_for_time(context: &Context, places: &[Place]) -> CommandResult {
     let mut times = Vec::new();
     for place in places {
@@ -93,7 +93,7 @@ fn ask_for_time(context: &Context, places: &[Place]) -> CommandResult {
         .hint(format!("the newest losses began after this: lifeboat recover --as-of {time}")))
 }
 
-/// The stores that had any objects at `time`, and their comparisons; others were added later.
+/// Compares each store with its state at `time`, skipping stores that were still empty then.
 fn compare_all(
     context: &Context,
     chosen: Vec<Place>,
@@ -111,7 +111,7 @@ fn compare_all(
         compared.push(comparison);
     }
     if places.is_empty() {
-        // There is at least one.
+        // `chosen` is never empty, so `empty` has at least one entry.
         return Err(empty.swap_remove(0));
     }
     for failure in empty {
@@ -175,7 +175,7 @@ fn apply(
     Ok(recover::execute(place, comparison, args.keys, &locking)?)
 }
 
-/// Copies the objects that the chosen replica had, or that any of them had.
+/// Copies the past state of the selected replica, or of all replicas combined, to `to`.
 fn copy(
     args: &Args,
     context: &Context,

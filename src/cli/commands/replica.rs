@@ -98,7 +98,7 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
     };
     let mut activity = Activity::of_repository(kind, &context.repository(None)?);
     if is_deep {
-        // Reachable replicas may still hold different copies.
+        // Track deep comparisons as a separate problem: replicas can be reachable yet hold differing copies.
         activity.matter = Some(format!("{}/copies", activity.name));
     }
     notifying::reported(context, activity, |activity| match command {

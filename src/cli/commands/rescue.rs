@@ -1,4 +1,4 @@
-//! `lifeboat rescue`: restores lost hosts completely, from an empty machine to compared data.
+//! `lifeboat rescue`: fully restores lost hosts onto an empty machine and verifies the data.
 //!
 //! It does what `drill` rehearses, without the sandbox, and accepts the same names.
 
@@ -100,7 +100,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     }
 }
 
-/// The record of the rescue; none if it was only shown.
+/// Runs the rescue and returns its record, or `None` for a dry run.
 fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
     context.interrupt()?;
     let state_dir = context.state_dir()?;

@@ -25,7 +25,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::{escape, format};
 
-/// Most removed paths that are printed for one snapshot.
+/// Maximum number of removed paths printed per snapshot.
 const SHOWN: usize = 10;
 
 /// Remove files from old snapshots, or change their tags
@@ -90,12 +90,12 @@ struct Document {
 #[derive(Serialize)]
 struct Row {
     snapshot: SnapshotId,
-    /// The snapshot that replaces it; `None` if it was not changed.
+    /// The replacement snapshot; `None` if nothing changed.
     new: Option<SnapshotId>,
     #[serde(flatten)]
     removed: Removed,
     tags: Vec<String>,
-    /// Why it could not be rewritten.
+    /// Why the snapshot could not be rewritten.
     #[serde(skip_serializing_if = "Option::is_none")]
     fault: Option<String>,
     #[serde(skip)]
@@ -128,7 +128,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let mut rows = Vec::new();
     let result = rewrite_each(args, &mut rewriter, &chosen, &mut rows);
     let unmatched_patterns = rewriter.unmatched();
-    // Even after a failure, the new snapshots replace the old ones.
+    // Even after a failure, the snapshots rewritten so far replace their originals.
     let finished = rewriter.finish();
     opened.finish();
     let document =
@@ -143,7 +143,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     outcome(context, args, &document, repository.client())
 }
 
-/// Fails if any of `chosen` is protected: it would have to be forgotten.
+/// Fails if any of `chosen` is protected, because rewriting a snapshot forgets the original.
 fn refuse_protected(repository: &Repository, chosen: &[Snapshot]) -> Result<(), Failure> {
     let decisions = Decisions::read(repository.client(), repository.keyring())?;
     let protected = decisions.protected(SystemClock.now());
@@ -229,7 +229,7 @@ fn tell(context: &Context, document: &Document) -> CommandResult {
     if context.output.quiet { Ok(Outcome::Done) } else { context.output.text(&text) }
 }
 
-/// A pattern that matches nothing may be mistyped, and the intended files are still there.
+/// The command's outcome. An unmatched pattern is a failure: a typo would leave the files in place.
 fn outcome(context: &Context, args: &Args, document: &Document, client: &Client) -> CommandResult {
     let is_changed = document.snapshots.iter().any(Row::is_changed);
     let unmatched = document.unmatched_patterns.join(" ");

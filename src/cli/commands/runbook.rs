@@ -1,4 +1,4 @@
-//! `lifeboat runbook`: runs recoveries step by step, with people and proof.
+//! `lifeboat runbook`: runs recoveries step by step, with human approvals and signed evidence.
 
 mod announce;
 mod answer;

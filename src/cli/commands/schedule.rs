@@ -124,7 +124,7 @@ fn is_meant(name: &str, task: &str) -> bool {
     name == task || format!("backup-{}", plain(name)) == task
 }
 
-/// All tasks, each with whether it was selected; all are if no name was given.
+/// All tasks, each flagged if selected. Without names, every task is selected.
 fn chosen(args: &PlaceArgs, context: &Context) -> Result<Vec<(Task, bool)>, Failure> {
     let tasks = tasks(context)?;
     if tasks.is_empty() {
@@ -179,14 +179,14 @@ fn list(args: &PlaceArgs, context: &Context) -> CommandResult {
     Ok(Outcome::Done)
 }
 
-/// Whether every task is installed as configured and will start, and no others are.
+/// Whether every task is installed as configured and active, with no orphaned tasks.
 pub fn is_installed(context: &Context) -> Result<bool, Failure> {
     let (place, tasks) = (Place::new(&PlaceArgs::default(), context)?, tasks(context)?);
     let is_there = |task: &Task| matches!(place.state(task, context), Ok("yes"));
     Ok(tasks.iter().all(is_there) && place.orphans(&tasks, context).is_empty())
 }
 
-/// The line of `status` about tasks that will not start.
+/// The problem that `status` shows for tasks that will not start.
 pub fn problem(context: &Context) -> Option<Problem> {
     let (place, tasks) = (Place::new(&PlaceArgs::default(), context).ok()?, tasks(context).ok()?);
     let idle = tasks.iter().filter(|task| matches!(place.state(task, context), Ok("no" | "inactive")));
@@ -222,11 +222,11 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
     if let Some(path) = settings::locate(context.global.config.as_deref(), &context.environment) {
         command.env("LIFEBOAT_CONFIG", path);
     }
-    // Returns only if it fails.
+    // `exec` returns only on failure.
     Err(SysError::at("run", &program, command.exec()).into())
 }
 
-/// Ends with "not now", or reports a failed backup once the last one is too old.
+/// Exits with "not now", or reports a failure if the job's last backup is too old.
 fn postpone(task: &Task, why: &str, context: &Context) -> CommandResult {
     if let Some(job) = task.job() {
         let now = SystemClock.now();
@@ -265,7 +265,7 @@ fn reason_to_wait(mut choice: RepositoryChoice) -> Option<&'static str> {
     let is_away = |url: &String| {
         let client = choice.open(url, false).and_then(Client::new);
         let asked = client.and_then(|client| client.stat(&Key::new("config")?));
-        // Any answer proves that the server is reachable; the command itself handles its meaning.
+        // Any response proves that the server is reachable; the command itself handles other errors.
         matches!(asked, Err(StoreError::Io { .. }))
     };
     (remote.len() == choice.urls().count() && remote.iter().all(is_away))

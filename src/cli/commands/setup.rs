@@ -175,7 +175,7 @@ fn kit_passphrase(args: &Args, steps: &[Step]) -> Result<Option<SecretText>, Fai
     }
 }
 
-/// Runs one step after the other; returns false if one was only partly successful.
+/// Runs the steps in order; returns false if any succeeded only partly.
 fn work_through(
     steps: &[Step],
     passphrase: Option<&SecretText>,
@@ -191,7 +191,7 @@ fn work_through(
             }
             Err(failure) => {
                 failures.push(failure.context(format!("cannot {}", step.what)));
-                // No later step depends on these.
+                // Continue after a failed schedule or test message: no later step depends on them.
                 if !matches!(step.work, Work::Schedule | Work::Message) || context.interrupt_flag().is_set() {
                     break;
                 }

@@ -85,7 +85,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(Outcome::Done)
 }
 
-/// The jobs whose drill has expired, each with the reason. `snapshots` are the oldest first.
+/// The jobs that are due for a drill, each with the reason. `snapshots` must be sorted oldest first.
 fn due(context: &Context, drills: &[Drill], snapshots: &[Snapshot]) -> Vec<String> {
     let mut seen = HashSet::new();
     let newest = snapshots.iter().rev().filter(|snapshot| seen.insert(name_of(snapshot)));
@@ -98,7 +98,7 @@ fn due(context: &Context, drills: &[Drill], snapshots: &[Snapshot]) -> Vec<Strin
     newest.filter_map(why).collect()
 }
 
-/// The last result of a drill with `snapshot`: its date, or a word if it failed.
+/// The last drill of `snapshot`: its date if it passed, otherwise its verdict.
 fn drilled(drills: &[Drill], snapshot: &Snapshot) -> Option<String> {
     drills.iter().rev().find_map(|drill| {
         let of_it = |one: &&Rehearsal| one.snapshots.iter().any(|tested| tested.id == snapshot.id);

@@ -1,4 +1,4 @@
-//! `lifeboat stats`: shows sizes, and the savings by deduplication.
+//! `lifeboat stats`: shows sizes and deduplication savings.
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::browse::stats;

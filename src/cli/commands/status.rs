@@ -1,4 +1,4 @@
-//! `lifeboat status`: shows whether everything is all right, and if not, what to type.
+//! `lifeboat status`: shows the health of all backups, and a command to fix each problem.
 
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::schedule;
@@ -49,7 +49,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     } else if health.problems.iter().any(|problem| problem.is_critical) {
         Outcome::Told(ErrorKind::Damage)
     } else {
-        // The data is older than requested.
+        // Fail if `--refresh` could not query a repository, because the data shown is stale.
         silent.map_or(Outcome::Done, Outcome::Told)
     })
 }

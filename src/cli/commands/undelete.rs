@@ -75,7 +75,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     if chosen.iter().any(|one| visibility.can_admit(one)) {
         revoke::admit(&repository, &chosen, SystemClock.now())?;
     }
-    // Checked after the decision was stored, because only then is it known whether it came in time.
+    // Check again after storing the decision: only now is it known whether a prune got there first.
     let now = Visibility::read(client, keyring)?;
     let of = |answer| {
         chosen.iter().filter(|one| now.judge_return(one) == answer).map(|one| one.id).collect::<Vec<_>>()

@@ -57,7 +57,7 @@ pub struct Args {
 #[derive(Serialize)]
 struct Document {
     schema: &'static str,
-    /// Number of reported objectives.
+    /// Number of objectives in an alarm state.
     alarms: usize,
     goals: Vec<Goal>,
     delivered: usize,
@@ -109,7 +109,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     Ok(Outcome::Done)
 }
 
-/// Compares once, raises alarms for missed objectives, and delivers messages.
+/// Checks the objectives once, raises alarms for missed ones, and delivers messages.
 fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result<Document, Failure> {
     let notifier = notifications.notifier()?;
     let now = notifier.now();

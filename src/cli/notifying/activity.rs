@@ -1,4 +1,4 @@
-//! Activities: how a command is described to others, in events and records.
+//! Activities: descriptions of what a command did, for events and records.
 
 use std::collections::BTreeMap;
 
@@ -22,24 +22,24 @@ pub struct Activity {
     /// The repository, if it has a name in the configuration.
     pub repository: Option<String>,
     pub began: Timestamp,
-    /// Connects the start of a run with its end.
+    /// The id that links a run's start and end events.
     pub run: String,
     pub figures: Figures,
-    /// Processor time of this process at the beginning, in seconds.
+    /// The process's CPU time when the activity began, in seconds.
     pub began_cpu_seconds: f64,
     pub details: BTreeMap<String, String>,
     pub is_drill: bool,
-    /// The problem it reports, if not its name: a quick check must not close a report of a thorough one.
+    /// Overrides `name` in the problem key, so that a quick check cannot resolve a thorough check's alert.
     pub matter: Option<String>,
-    /// True if the problem does not belong to one host, so that another host can report its end.
+    /// True if the problem is not tied to one host, so any host can resolve it.
     pub is_of_any_host: bool,
-    /// The whole title, if it is not made of the other fields.
+    /// Overrides the title generated from the other fields.
     pub title: Option<String>,
-    /// The result for the title, if the outcome alone does not tell.
+    /// Overrides how the title words the outcome.
     pub says: Option<String>,
-    /// Details of the result that the exit status does not contain.
+    /// Details of the result beyond the exit status.
     pub found: String,
-    /// The severity, if it differs from that of the outcome.
+    /// Overrides the outcome's default severity.
     pub severity: Option<Severity>,
 }
 
@@ -65,7 +65,7 @@ impl Activity {
         }
     }
 
-    /// An activity about a repository that starts now.
+    /// Begins an activity named after a repository.
     pub fn of_repository(kind: &'static str, choice: &RepositoryChoice) -> Self {
         Self { repository: choice.name.clone(), ..Self::begin(kind, &choice.title()) }
     }
@@ -75,7 +75,7 @@ impl Activity {
         if self.is_of_any_host { format!("{}/{matter}", self.kind) } else { key(self.kind, host, matter) }
     }
 
-    /// Its name in the records. Job names have no slash, so no path backed up by hand is mistaken for a job.
+    /// The name used in records. Ad hoc backups get a trailing slash, so they cannot collide with a job name.
     pub(super) fn record_name(&self) -> String {
         let is_of_paths = self.kind == "backup" && self.job.is_none();
         if is_of_paths { format!("{}/", self.name) } else { self.name.clone() }
@@ -115,7 +115,7 @@ pub(super) fn event(host: &str, activity: &Activity, outcome: Outcome, text: &st
     event.job = activity.job.clone();
     event.details = activity.details.clone();
     event.details.insert("run".into(), activity.run.clone());
-    // Whoever starts runs as part of a trace passes it on in this variable, as other tools do.
+    // By convention, a caller passes its trace context in this variable.
     let parent = environment::named("TRACEPARENT").and_then(|text| text.into_string().ok());
     let parent = parent.filter(|text| traces::parse_parent(text).is_some());
     event.details.extend(parent.map(|parent| ("traceparent".to_owned(), parent)));

@@ -22,7 +22,6 @@ pub struct CliSecrets {
 }
 
 impl CliSecrets {
-    /// Uses this process's environment.
     pub fn of(context: &Context) -> Self {
         Self { credentials: context.environment.path("CREDENTIALS_DIRECTORY") }
     }
@@ -62,7 +61,7 @@ fn secret_of(invocation: Invocation) -> Result<SecretText, String> {
     if finished.is_success() {
         first_line(&finished.stdout, "the output of the command for a secret")
     } else {
-        // Shows only how it ended: its output may contain the secret.
+        // Report only the exit status, because the output may contain the secret.
         Err(format!("the command for a secret {}", finished.ending))
     }
 }
@@ -90,7 +89,7 @@ impl Notifications {
     }
 }
 
-/// Every rule that may apply: those of the job, of the repository, and the general ones.
+/// Every rule that may apply: the job's, the repository's and the global rules.
 pub fn rules(
     context: &Context,
     notifications: &Notifications,

@@ -1,5 +1,5 @@
-//! Finds mistakes in a configuration that the schema alone cannot: keys that exclude each other, and stores
-//! that cannot work together.
+//! Finds configuration mistakes that the schema alone cannot: mutually exclusive keys and incompatible
+//! stores.
 //!
 //! Only a file without mistakes becomes `Settings`.
 
@@ -17,7 +17,7 @@ use crate::schema::values::integer;
 use crate::store::replicas::spec::{self, PRIMARY, ReplicaSpec, Role};
 use crate::store::s3::options::S3Options;
 
-/// The values of a configuration, or all of its mistakes in the order of lines.
+/// Parses a configuration, or returns all its mistakes in line order.
 pub fn check(source: &str) -> Result<Settings, Vec<Mistake>> {
     let (document, mut mistakes) = parse(source, Settings::KEYS);
     let file = document.get_ref();
@@ -78,7 +78,7 @@ fn jobs(file: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
     }
 }
 
-/// Checks that a bucket's URL and its table fit together.
+/// Checks that each repository's URL is consistent with its `s3` table.
 fn buckets(file: &DeTable<'_>, settings: &Settings, mistakes: &mut Vec<Mistake>) {
     for (key, table) in named(file, "repository") {
         let Some(repository) = settings.repository.get(key.get_ref().as_ref()) else { continue };

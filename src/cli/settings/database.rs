@@ -1,4 +1,4 @@
-//! `[[job.NAME.database]]`: databases that a job dumps, as values and as keys of the schema.
+//! `[[job.NAME.database]]`: settings and schema for the databases that a job dumps.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -11,15 +11,16 @@ const METHODS: &[&str] = &["dump", "base", "stream", "bgsave"];
 
 keys! {
     pub struct DatabaseSettings {
-        /// Its name, unique in the job; also the name of its directory in the snapshot.
+        /// The database's name, unique in the job; also the name of its directory in the snapshot.
         name: String [required],
         /// The database engine.
         engine: String [required] = Kind::Word(ENGINES),
-        /// How it is dumped. postgres: `dump` (the default: each database by pg_dump) or `base` (the whole
-        /// cluster's files by pg_basebackup). redis: `stream` (the default) or `bgsave`, if SYNC is refused.
+        /// The dump method. postgres: `dump` (the default: each database with pg_dump) or `base` (the whole
+        /// cluster's files with pg_basebackup). redis: `stream` (the default), or `bgsave` if the server
+        /// refuses SYNC.
         method: Option<String> = Kind::Word(METHODS),
-        /// true (the default): if it cannot be dumped, no snapshot is made. false: the snapshot is made
-        /// without it, and the exit status is 3.
+        /// true (the default): if the dump fails, no snapshot is made. false: the snapshot is made without
+        /// this database, and the exit status is 3.
         required: Option<bool>,
         /// The server's host (default: its usual socket on this machine).
         host: Option<String>,
@@ -31,27 +32,27 @@ keys! {
         user: Option<String>,
         /// A file whose first line is that user's password.
         password_file: Option<PathBuf>,
-        /// The name of a variable that contains it.
+        /// The name of an environment variable that contains the password.
         password_env: Option<String>,
-        /// A command for `sh -c` that prints it on its first line.
+        /// A command for `sh -c` that prints the password on its first line.
         password_command: Option<String>,
         /// Credentials in the database's own format: a password file (PGPASSFILE) for postgres, an option
         /// file (--defaults-extra-file) for mysql and mariadb.
         credentials_file: Option<PathBuf>,
         /// The account that the programs run as, such as "postgres" (default: lifeboat's own).
         run_as: Option<String>,
-        /// The directory of the programs, if they are not in PATH.
+        /// The directory containing the database's programs, if they are not in PATH.
         bin_dir: Option<PathBuf>,
-        /// Further arguments for the program that dumps.
+        /// Extra arguments for the dump program.
         options: Vec<String>,
-        /// Only these databases (default: all but the server's own).
+        /// Only these databases (default: all except the system databases).
         databases: Vec<String>,
         /// Leave out these databases.
         exclude: Vec<String>,
         /// Dump roles, users and grants as well (default: true).
         globals: Option<bool>,
-        /// Count rows, so that a restored database can be compared, and look for damage in SQLite files; that
-        /// reads tables twice (default: true).
+        /// Count rows, so that a restored database can be compared, and check SQLite files for corruption.
+        /// This reads each table twice (default: true).
         verify: Option<bool>,
         /// The file of a sqlite database.
         path: Option<PathBuf>,
@@ -67,13 +68,12 @@ keys! {
 }
 
 impl DatabaseSettings {
-    /// All its paths.
     pub fn paths(&mut self) -> impl Iterator<Item = &mut PathBuf> {
         let files = self.password_file.iter_mut().chain(&mut self.credentials_file);
         files.chain(&mut self.socket).chain(&mut self.bin_dir).chain(&mut self.path)
     }
 
-    /// The first invalid combination: the key, and the reason.
+    /// The first invalid setting, as (key, reason).
     pub fn fault(&self) -> Option<(&'static str, String)> {
         let lacks =
             |key: &'static str| Some((key, format!("a {} database lacks the key `{key}`", self.engine)));

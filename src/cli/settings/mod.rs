@@ -1,4 +1,4 @@
-//! The configuration file: finds and reads it.
+//! Finds and reads the configuration file.
 //!
 //! The working directory is deliberately not searched: a file that somebody left there could make `lifeboat`
 //! run commands. For the same reason, a file that anyone can write is refused.
@@ -35,16 +35,15 @@ pub enum SettingsError {
     Read { path: PathBuf, source: std::io::Error },
     #[error("the configuration {} is larger than {}", escape::path(.path), format::size(FILE_MAX_BYTES))]
     TooLarge { path: PathBuf },
-    /// It is not UTF-8.
     #[error("the configuration {} is not UTF-8 text", escape::path(.path))]
     NotText { path: PathBuf },
-    /// Other users could change it, and so run commands.
+    /// Any user could edit the file to run commands.
     #[error("anyone can write the configuration {}, so it is not used (see chmod o-w)", escape::path(.path))]
     Writable { path: PathBuf },
     #[error("the configuration {} has {}", escape::path(.path), count(.mistakes))]
     Mistakes {
         path: PathBuf,
-        /// All mistakes, in the order of lines.
+        /// All mistakes, in line order.
         mistakes: Vec<Mistake>,
     },
 }
@@ -61,7 +60,7 @@ pub fn locate(flag: Option<&Path>, environment: &Environment) -> Option<PathBuf>
     named.or_else(|| usual_places(environment).into_iter().find(|path| path.exists()))
 }
 
-/// The places where a configuration is searched, in order.
+/// The paths searched for a configuration file, in order.
 pub fn usual_places(environment: &Environment) -> Vec<PathBuf> {
     let own = environment.base(Base::Configuration).map(|directory| directory.join("lifeboat.toml"));
     let system = PathBuf::from(SYSTEM_FILE);
@@ -90,7 +89,7 @@ pub fn parse(source: &str, path: &Path, environment: &Environment) -> Result<Set
 }
 
 impl Settings {
-    /// The name of the repository that `job` is backed up to if no option names another.
+    /// The name of the repository that `job` backs up to, unless an option overrides it.
     pub fn repository_of<'a>(&'a self, job: &'a JobSettings) -> Option<&'a str> {
         let only = || self.repository.keys().next().filter(|_| self.repository.len() == 1);
         job.repository.as_ref().or(self.defaults.repository.as_ref()).or_else(only).map(String::as_str)
@@ -108,8 +107,8 @@ impl Settings {
             let replicas = repository.replica.iter_mut().map(|replica| &mut replica.url);
             for url in std::iter::once(&mut repository.url).chain(replicas) {
                 if !url.contains("://") {
-                    // A TOML text and a UTF-8 home directory give UTF-8; with another home, the path stays
-                    // as it is.
+                    // If the absolute path is not UTF-8 (the home directory may not be), leave the URL
+                    // unchanged.
                     let path = absolute(Path::new(url.as_str()), base, home);
                     *url = path.into_os_string().into_string().unwrap_or_else(|_| url.clone());
                 }

@@ -1,4 +1,5 @@
-//! The values and keys of `lifeboat.toml`, for the program, the check and the manual page lifeboat.toml(5).
+//! The keys of `lifeboat.toml`. One definition provides the values, their validation and the manual page
+//! lifeboat.toml(5).
 //!
 //! A missing key is `None` or empty, never a default: flags and variables take precedence, and only a
 //! command knows the final value.
@@ -35,7 +36,7 @@ keys! {
     pub struct Settings {
         /// Defaults for jobs, repositories and options.
         defaults: Defaults,
-        /// Objectives for all jobs. `lifeboat status` compares, `lifeboat watch` raises alarms.
+        /// Objectives for all jobs. `lifeboat status` checks them, and `lifeboat watch` raises alarms.
         objectives: Objectives,
         /// Repositories, each with a name that --repo understands.
         repository: BTreeMap<String, RepositorySettings>,
@@ -47,11 +48,11 @@ keys! {
         contact: BTreeMap<String, ContactSettings>,
         /// Several people under one name.
         group: BTreeMap<String, GroupSettings>,
-        /// Ways to notify people. Secrets are never written here; a key names their place.
+        /// Ways to notify people. Secrets are never written here, only where to find them.
         channel: BTreeMap<String, ChannelSettings>,
         /// Who is notified next if nobody acknowledges.
         escalation: BTreeMap<String, EscalationSettings>,
-        /// Your own wording for messages. If several templates fit, the first by name is used.
+        /// Your own wording for messages. If several templates match, the first by name is used.
         template: BTreeMap<String, TemplateSettings>,
     }
 
@@ -59,13 +60,13 @@ keys! {
     pub struct Defaults {
         /// The default repository.
         repository: Option<String> = REPOSITORY_NAME,
-        /// The name snapshots are recorded for (default: the machine's own).
+        /// The host name recorded in snapshots (default: the machine's own).
         host: Option<String> = HOST,
         /// The directory for the local index and catalogue.
         cache_dir: Option<PathBuf>,
         /// The directory for pinned fingerprints and journals.
         state_dir: Option<PathBuf>,
-        /// About how much memory a restore from an object store may take.
+        /// Approximate memory limit for a restore from an object store.
         memory_limit: Option<u64>,
         /// The zstd level.
         compression: Option<i32> = COMPRESSION,
@@ -81,18 +82,18 @@ keys! {
         sources: Vec<PathBuf>,
         /// A program whose output is backed up instead of files.
         stream: Option<StreamSettings>,
-        /// Databases that are dumped with the files, or alone, one table each; they are below
+        /// Databases to dump, with or without files, one table each. Dumps are stored below
         /// /.lifeboat/databases in the snapshot. See `lifeboat database`.
         database: Vec<DatabaseSettings>,
-        /// The name snapshots are recorded for.
+        /// The host name recorded in snapshots.
         host: Option<String> = HOST,
         /// Tags of the snapshots.
         tags: Vec<String> = TAGS,
         /// Patterns of files to leave out: `*.tmp` and `app/cache` match at any depth, `/srv/tmp` only there.
         exclude: Vec<String> = EXCLUDED,
-        /// Patterns that ignore upper and lower case.
+        /// Like `exclude`, but case-insensitive.
         iexclude: Vec<String> = EXCLUDED,
-        /// Files with such patterns, one per line.
+        /// Files containing exclude patterns, one per line.
         exclude_files: Vec<PathBuf>,
         /// Leave out the contents of directories marked with CACHEDIR.TAG.
         exclude_caches: Option<bool>,
@@ -100,7 +101,7 @@ keys! {
         exclude_if_present: Vec<String>,
         /// Leave out files larger than this.
         exclude_larger_than: Option<u64>,
-        /// Leave out files with such an extended attribute.
+        /// Leave out files that have one of these extended attributes.
         exclude_xattrs: Vec<String>,
         /// Leave out files with the `d` attribute (chattr +d).
         nodump: Option<bool>,
@@ -123,7 +124,7 @@ keys! {
         luks_headers: Option<bool>,
         /// Commands that pause writers while the files are read, or while the snapshot below is made.
         freeze: Option<FreezeSettings>,
-        /// A snapshot of the file system that is read instead of the files, under their names.
+        /// A file system snapshot to read instead of the live files. The original paths are recorded.
         snapshot: Option<SnapshotSettings>,
         /// Commands to run before and after the backup, each with `sh -c`. LIFEBOAT_JOB contains the job's
         /// name. For `after` and `on_failure`, LIFEBOAT_STATUS contains the exit status of the backup,
@@ -131,14 +132,14 @@ keys! {
         /// variables with the repository's passphrase and the store's credentials. If the job is already
         /// running, none of them runs.
         hooks: HookSettings,
-        /// The time of scheduled backups, in the time zone of this machine; `lifeboat schedule install`
-        /// activates it.
+        /// When scheduled backups run, in this machine's time zone; `lifeboat schedule install` activates the
+        /// schedule.
         schedule: Option<String> = SCHEDULE,
         /// Which snapshots of this job to keep. Read by `forget`, not by `backup`.
         retention: RetentionSettings,
-        /// Rules for notifications about its backups.
+        /// Notification rules for this job's backups.
         notify: Vec<RuleSettings> = RULES,
-        /// Objectives for only this job, such as { rpo = "2h" }; the others come from [objectives].
+        /// Objectives for this job only, such as { rpo = "2h" }; the rest come from [objectives].
         objectives: Objectives,
     }
 

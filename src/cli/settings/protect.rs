@@ -1,5 +1,5 @@
-//! `[job.NAME.freeze]` and `[job.NAME.snapshot]`: how a job's files are kept unchanged, as values and as
-//! keys of the schema.
+//! `[job.NAME.freeze]` and `[job.NAME.snapshot]`: settings and schema for keeping a job's files unchanged
+//! during a backup.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -15,8 +15,9 @@ keys! {
     pub struct FreezeSettings {
         /// Commands for `sh -c` that freeze, in order; if one fails, nothing is backed up.
         freeze: Vec<String>,
-        /// Commands for `sh -c` that thaw. They run when the snapshot exists, or otherwise after the files
-        /// were read; at the deadline; and if lifeboat is killed. They may also run if nothing was frozen.
+        /// Commands for `sh -c` that thaw. They run once the snapshot is made or, without a snapshot, once
+        /// the files are read. They also run at the deadline or if lifeboat is killed, and may run when
+        /// nothing was frozen.
         thaw: Vec<String> [required],
         /// How long anything may stay frozen (default: 60s).
         deadline: Option<Duration>,

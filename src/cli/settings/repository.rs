@@ -1,4 +1,4 @@
-//! `[repository.NAME]`: where a repository is, what opens it, and how its stores are used.
+//! `[repository.NAME]`: a repository's location, keys and store options.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -35,11 +35,11 @@ fn url(url: &str) -> Result<(), String> {
 keys! {
     /// `[repository.NAME]`.
     pub struct RepositorySettings {
-        /// Its location.
+        /// The repository's location.
         url: String [required] = URL,
         /// The fingerprint shown by `init`; a repository with a different one is refused.
         fingerprint: Option<String> = FINGERPRINT,
-        /// age or ssh identities that open it.
+        /// age or ssh identities that open the repository.
         identity_file: Vec<PathBuf>,
         /// A file whose first line is the passphrase.
         passphrase_file: Option<PathBuf>,
@@ -60,11 +60,11 @@ keys! {
         replica: Vec<ReplicaSettings>,
         /// The name of the first replica, at `url` (default: `primary`).
         replica_name: Option<String> = REPLICA_NAME,
-        /// Its zone.
+        /// The first replica's zone.
         replica_zone: Option<String>,
-        /// Its role.
+        /// The first replica's role.
         replica_role: Option<String> = Kind::Word(ROLES),
-        /// Its share of the reads.
+        /// The first replica's share of the reads.
         replica_weight: Option<u32> = Kind::Integer(0, 1000),
         /// How many required replicas must store an object before a write succeeds (default and minimum: more
         /// than half of them).
@@ -72,30 +72,30 @@ keys! {
         /// A command for `sh -c` that warms objects up if the store cannot do it itself; `restore --warm-up`
         /// passes their keys, one per line.
         warm_up_command: Option<String>,
-        /// Backups renew the locks of snapshots younger than this, and of the newest of each host (default:
-        /// `lock_for` of the store).
+        /// Backups renew the locks of snapshots younger than this, and of each host's newest snapshot
+        /// (default: `lock_for` of the store).
         lock_window: Option<Duration>,
         /// Backups and `lock extend` renew the locks of evidence younger than this, so that it cannot be
         /// deleted earlier (default: 400d). Runbooks in the repository are always kept locked.
         lock_evidence: Option<Duration>,
         /// Options for S3; each can be written in the URL instead.
         s3: S3Settings,
-        /// Rules for notifications about its checks, restores and replicas.
+        /// Notification rules for this repository's checks, restores and replicas.
         notify: Vec<RuleSettings> = RULES,
     }
 
     /// `[[repository.NAME.replica]]`.
     pub struct ReplicaSettings {
-        /// Its name, unique in the repository.
+        /// The replica's name, unique in the repository.
         name: String [required] = REPLICA_NAME,
-        /// Its location.
+        /// The replica's location.
         url: String [required] = URL,
         /// The failure domain: a site, a provider, a shelf of disks.
         zone: Option<String>,
         /// `required` replicas make up the write quorum; a `mirror` gets everything, but no write waits for
         /// it. The default is `required`.
         role: Option<String> = Kind::Word(ROLES),
-        /// Its share of the reads; with 0, it is only read if no other replica answers.
+        /// The replica's share of the reads; with 0, it is read only if no other replica answers.
         weight: Option<u32> = Kind::Integer(0, 1000),
     }
 
@@ -117,7 +117,7 @@ keys! {
         storage_class: Option<String>,
         /// "on" (the default), or "off" for servers that refuse uploads with checksums.
         checksum: Option<String>,
-        /// How long the server may be silent (default: 30s).
+        /// How long the server may be unresponsive (default: 30s).
         timeout: Option<String> = Kind::Duration,
         /// "governance" or "compliance": lock packs, segments, snapshots, key slots, the config, evidence and
         /// runbooks by Object Lock as they are written. Object Lock must be enabled for the bucket. `lifeboat
@@ -133,7 +133,7 @@ impl RepositorySettings {
         !self.identity_file.is_empty() || self.passphrase_file.is_some() || self.passphrase_command.is_some()
     }
 
-    /// Whether it names keys, and none of them is on this machine.
+    /// True if key files are configured, none of them exists, and there is no passphrase command.
     pub fn has_lost_keys(&self) -> bool {
         let mut files = self.identity_file.iter().chain(&self.passphrase_file);
         self.names_key() && self.passphrase_command.is_none() && !files.any(|file| file.exists())
@@ -141,7 +141,7 @@ impl RepositorySettings {
 }
 
 impl S3Settings {
-    /// `url` with the options of the table.
+    /// Returns `url` with this table's options appended.
     pub fn fold(&self, url: &str) -> String {
         let path_style = self.path_style.map(|is_wanted| is_wanted.to_string());
         let ca_bundle = self.ca_bundle.as_ref().map(|path| path.to_string_lossy().into_owned());

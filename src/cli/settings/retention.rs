@@ -61,7 +61,7 @@ impl Written for Keep {
         match (integer(value), value.as_str()) {
             (Some(count), _) if u32::try_from(count).is_ok() => Ok(()),
             (_, Some(text)) => Keep::parse(text).map(drop),
-            // Without a reason, the message says what the value is.
+            // An empty reason selects the default message, which describes the value found.
             _ => Err(String::new()),
         }
     });

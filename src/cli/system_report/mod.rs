@@ -41,7 +41,7 @@ pub enum Section {
 }
 
 impl Section {
-    /// True if the document has it under this name.
+    /// True if `name` is this section's name in the state document.
     pub fn is_called(self, name: &str) -> bool {
         self.to_possible_value().is_some_and(|value| value.get_name() == name)
     }
@@ -56,7 +56,7 @@ pub fn name(state: &SystemState) -> String {
     }
 }
 
-/// The report of `sections`, or of all if there are none.
+/// Builds a report of `sections`; an empty list selects all sections except `Files`.
 pub fn report(state: &SystemState, title: String, sections: &[Section]) -> Report {
     let mut report = Report::new(title);
     let mut about = vec![("captured".to_owned(), format::timestamp(state.captured))];
@@ -135,7 +135,7 @@ impl<T: Shown> Shown for Option<T> {
     }
 }
 
-/// Adds pairs; leaves out those with an empty value.
+/// Adds name-value pairs, skipping empty values.
 fn pairs(report: &mut Report, heading: &str, all: &[(&str, &dyn Shown)]) {
     let all = all.iter().map(|(name, value)| ((*name).to_owned(), value.shown()));
     report.add(heading, Body::Pairs(all.filter(|(_, value)| !value.is_empty()).collect()));

@@ -7,9 +7,9 @@ use crate::system::model::storage::{Device, DeviceKind, Storage};
 use crate::text::format;
 use crate::text::report::{Body, Report};
 
-/// Deepest level of the tree; no real stack is deeper.
+/// Maximum depth of the tree; no real device stack is deeper.
 const DEPTH_MAX: usize = 16;
-/// Most lines of the tree; a device that spans several others is drawn below each.
+/// Maximum lines in the tree. A device that spans several others is repeated below each of them.
 const LINES_MAX: usize = 10_000;
 
 pub fn storage(state: &SystemState, report: &mut Report) {
@@ -48,7 +48,7 @@ pub fn storage(state: &SystemState, report: &mut Report) {
     rows(report, "crypttab", &["NAME", "SOURCE", "KEY FILE", "OPTIONS"], crypttab);
 }
 
-/// Draws a device and everything built on it; `stems` are the lines that continue beside it.
+/// Draws a device and its descendants. `stems` says, for each level, whether more siblings follow.
 fn draw(storage: &Storage, device: &Device, stems: &mut Vec<bool>, lines: &mut Vec<String>) {
     let mut line = String::new();
     if let Some((last, above)) = stems.split_last() {

@@ -45,7 +45,7 @@ pub fn packages(state: &SystemState, report: &mut Report) {
     rows(report, "Installed packages", &titles, installed);
 }
 
-/// Units and timers; only those units that are not in their default state.
+/// Reports timers, and units that are enabled, masked, linked, or disabled despite their preset.
 pub fn services(state: &SystemState, report: &mut Report) {
     let services = &state.services;
     let facts: &[(&str, &dyn Shown)] = &[

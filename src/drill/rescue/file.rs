@@ -20,7 +20,7 @@ const MACHINE: &str = "[component.users]\nkind = \"users\"\n\
                        [component.packages]\nkind = \"packages\"\nneeds = [\"users\"]\n\
                        [component.services]\nkind = \"services\"\n";
 
-/// The beginning of the names of components that start a database server.
+/// The name prefix of components that start a database server.
 const SERVER: &str = "server-";
 
 /// Input for the plan file.
@@ -28,14 +28,13 @@ pub struct Context<'a> {
     pub rescue: &'a Rescue,
     pub host: &'a str,
     pub root: &'a Path,
-    /// The snapshots, oldest first, each reduced to what is restored from it, with the end of its components'
-    /// names.
+    /// Pairs of (component name suffix, snapshot trimmed to the parts to restore), oldest first.
     pub parts: &'a [(String, &'a Snapshot)],
     /// Patterns of files that must not be overwritten.
     pub spared: &'a [String],
     /// Paths that are not restored from snapshots in which they are damaged.
     pub lost: &'a [Lost],
-    /// Whether the snapshots bring the accounts of the machine, to which its files belong by number.
+    /// Whether the snapshots include the machine's accounts, so that numeric owners stay valid.
     pub brings_accounts: bool,
 }
 
@@ -44,8 +43,8 @@ pub fn has_system(root: &Path) -> bool {
     ["etc/os-release", "usr/lib/os-release"].iter().any(|file| root.join(file).exists())
 }
 
-/// The newest snapshot that knows the packages, accounts and units of the machine, if there is a system for
-/// them at the target.
+/// The newest snapshot with system state (packages, accounts and units); `None` unless the target has an
+/// installed system.
 fn machine<'a>(context: &Context<'a>) -> Option<&'a Snapshot> {
     let has_state = |one: &&Snapshot| one.attachments.iter().any(|one| one.kind == KIND_SYSTEM);
     context.parts.iter().rev().map(|(_, part)| *part).find(has_state).filter(|_| has_system(context.root))
@@ -98,8 +97,7 @@ pub fn write(context: &Context<'_>) -> Result<(String, PlanFile), DrillError> {
     Ok((text, file))
 }
 
-/// The units of the database servers to be started if the target is the running system itself: installing
-/// packages does not start them.
+/// The database server units to start when restoring to `/`. Installing their packages does not start them.
 fn servers<'a>(context: &Context<'a>) -> Vec<&'a str> {
     let dumps = context.parts.iter().flat_map(|(_, part)| &part.attachments);
     let mut units: Vec<&str> = dumps
@@ -115,7 +113,8 @@ fn servers<'a>(context: &Context<'a>) -> Vec<&'a str> {
     units
 }
 
-/// Completes the components of one snapshot, which need `before`; returns what the next ones need.
+/// Fills in one snapshot's components, making them depend on `before`. Returns the component that the next
+/// snapshot should depend on.
 fn complete(
     context: &Context<'_>,
     file: &mut PlanFile,
@@ -151,7 +150,7 @@ fn complete(
 fn method(rescue: &Rescue, part: &Snapshot, dump: &Attachment) -> Option<String> {
     let is_ours = rescue.loading.contains(&(part.id, dump.name.clone()));
     match dump.engine.as_deref() {
-        // The database's file was restored as it was copied while in use.
+        // Replace the restored database file: it was copied while in use, so it may be inconsistent.
         Some("sqlite" | "redis") => Some("replace".into()),
         _ => is_ours.then(|| RESUME.into()),
     }
@@ -166,14 +165,14 @@ fn is_of(name: &str, suffix: &str) -> bool {
 /// Patterns of files that are left alone on a running system, except those that the job names itself.
 fn kept_here(sources: &[String]) -> Vec<String> {
     let is_named = |pattern: &str| {
-        // The patterns are our own, and valid.
+        // The patterns are built in, so they are valid.
         let rule = Patterns::new(&[pattern.to_owned()]).unwrap_or_default();
         sources.iter().any(|source| rule.covers(source.as_bytes(), 0, true))
     };
     CONVERGE_KEEPS.iter().filter(|pattern| !is_named(pattern)).map(|pattern| (*pattern).to_owned()).collect()
 }
 
-/// Patterns for those of `directories` that lie below `root`, as paths of the snapshot.
+/// Patterns that match the `directories` below `root`, expressed as snapshot paths.
 pub fn below<'a>(root: &Path, directories: impl Iterator<Item = &'a Path>) -> Vec<String> {
     let inside = directories.filter_map(|path| path.strip_prefix(root).ok());
     inside

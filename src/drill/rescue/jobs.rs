@@ -1,5 +1,6 @@
-//! Selects the snapshots from which a job is restored: the newest one, and earlier ones for sources and dumps
-//! that it lacks. A disk that was not mounted last night then does not cost the other changes of that day.
+//! Selects the snapshots from which a job is restored: the newest, plus earlier ones for any sources and
+//! dumps that it lacks. So if a disk was not mounted last night, only that disk falls back to an older
+//! snapshot.
 
 use std::collections::BTreeMap;
 use std::slice;
@@ -12,19 +13,19 @@ use crate::repo::choose::{Shelf, series};
 use crate::repo::snapshot::Snapshot;
 use crate::text::format;
 
-/// The end of the reason why a dump is not loaded where another one is.
+/// Advice appended to the finding when two dumps clash on the same server.
 pub const ELSEWHERE: &str = "it can be loaded into another server, with `--to`";
 
 /// A job to be restored.
 pub struct Job<'a> {
     pub newest: &'a Snapshot,
-    /// Oldest first, each reduced to the sources and dumps that are restored from it.
+    /// The snapshots to use, oldest first, each trimmed to the sources and dumps restored from it.
     pub parts: Vec<Snapshot>,
     /// All earlier snapshots, newest first.
     pub older: Vec<&'a Snapshot>,
     /// Sources and dumps that no snapshot has, with the reason.
     lost: Vec<Lacking>,
-    /// Dumps that are not loaded, because their databases would get the place of others.
+    /// Dumps that are skipped because they would overwrite another dump's databases.
     clashes: Vec<Lacking>,
 }
 
@@ -36,8 +37,7 @@ pub fn jobs(shelf: &Shelf, now: Timestamp) -> Vec<Job<'_>> {
     shelf.newest_of_each(now).into_iter().map(|newest| Job::of(newest, shelf)).collect()
 }
 
-/// Leaves out dumps with databases that an earlier one of `jobs` brings to the same server under the same
-/// name.
+/// Skips a dump if an earlier one in `jobs` loads a database of the same name into the same server.
 pub fn keep_apart<'a: 'j, 'j>(jobs: impl Iterator<Item = &'j mut Job<'a>>) {
     let mut taken: BTreeMap<Vec<String>, String> = BTreeMap::new();
     for Job { newest, parts, clashes, .. } in jobs {
@@ -68,7 +68,7 @@ fn places(dump: &Attachment) -> Vec<Vec<String>> {
         _ => return Vec::new(),
     };
     let address = ["host", "socket", "port"].map(|name| dump.details.get(name).cloned().unwrap_or_default());
-    // Every PostgreSQL has a database of its own name, which is filled in place.
+    // Every PostgreSQL server has a `postgres` database. It is loaded in place, so it is not a clash.
     let names = dump.files.iter().filter(|file| file.role == "dump" && file.subject != "postgres");
     let place = |name: &String| [&[server.to_owned()], &address[..], slice::from_ref(name)].concat();
     names.map(|file| place(&file.subject)).collect()

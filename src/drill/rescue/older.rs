@@ -1,4 +1,4 @@
-//! Replaces files and directories that are damaged in the newest snapshot by their newest whole version.
+//! Falls back to the newest intact version of each path that is damaged in the newest snapshot.
 
 use std::collections::BTreeSet;
 
@@ -17,9 +17,9 @@ use crate::text::format;
 
 /// The check that finds damage.
 const DAMAGED: &str = "damaged files";
-/// Earlier snapshots that are searched.
+/// Maximum number of earlier snapshots to search.
 const SEARCHED_MAX: usize = 50;
-/// Most findings of a job; all others are counted.
+/// Maximum findings listed per job; the rest are only counted.
 const NAMED_MAX: usize = 100;
 
 /// Finds the newest undamaged versions of everything that is `lost`. Returns the snapshots that have them,
@@ -65,7 +65,7 @@ pub fn parts(
     Ok(parts)
 }
 
-/// Those of the `wanted` paths that are undamaged in `snapshot`.
+/// The `wanted` paths that are intact in `snapshot`.
 fn whole(
     context: &Context<'_>,
     snapshot: &Snapshot,
@@ -78,7 +78,7 @@ fn whole(
     };
     let source = RepositorySource::new(context.indexed).map_err(PlanError::from)?;
     let origin = origin_of(snapshot).map_err(PlanError::from)?;
-    // A snapshot that is damaged further up has none of them.
+    // If the snapshot is too damaged to plan a restore from, none of the paths is available.
     let Ok(planned) = plan(&source, &origin, &options, context.monitor, context.interrupt) else {
         return Ok(BTreeSet::new());
     };

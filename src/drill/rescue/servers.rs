@@ -1,7 +1,8 @@
 //! Finds the data directories of database servers in a snapshot.
 //!
-//! Without a dump, they are not restored onto an installed system: its packages have created an empty server
-//! in the same directory, which may be running, and files of two servers must not mix.
+//! Even if there is no dump, these directories are not restored onto an installed system. The server's
+//! package has already created an empty instance there, which may be running, and the files of two instances
+//! must not be mixed.
 
 use crate::browse::error::BrowseError;
 use crate::browse::ls;
@@ -10,9 +11,9 @@ use crate::browse::reading::Reading;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
 
-/// Usual places of data directories, and how many levels below them these are.
+/// Usual locations of data directories, as (base path, depth below it).
 const PLACES: [(&str, usize); 3] = [("/var/lib/postgresql", 2), ("/var/lib/pgsql", 1), ("/var/lib/mysql", 0)];
-/// A data directory contains one of these.
+/// Marker files that identify a data directory.
 const MARKS: [&str; 2] = ["PG_VERSION", "ibdata1"];
 
 /// The data directories in `snapshot`.
@@ -35,7 +36,7 @@ pub fn directories(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<Vec<Str
     Ok(found)
 }
 
-/// Paths and kinds of what is in the directory; nothing if it is not there.
+/// The path and kind of each entry in `dir`; empty if `dir` does not exist.
 fn inside(
     reading: &Reading<'_>,
     snapshot: &Snapshot,

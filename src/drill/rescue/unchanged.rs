@@ -1,6 +1,6 @@
-//! Tells database files that an interrupted rescue has left from those that were used since.
+//! Decides whether a database file left by an interrupted rescue has been modified since.
 //!
-//! Nobody knows when a killed rescue wrote its last byte, so times prove nothing, and contents are compared.
+//! Contents are compared instead of timestamps, because it is unknown when a killed rescue last wrote.
 
 use std::fs::{self, File};
 use std::io::{self, Read as _, Write};
@@ -20,14 +20,14 @@ pub struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// Whether the database `file` and its logs hold nothing but what the snapshots have. False in doubt.
+    /// Whether the database `file` and its logs contain only data from the snapshots. False if unsure.
     pub fn is_unchanged(&self, file: &str) -> bool {
         let paths = paths(file, self.root);
         paths.first().is_some_and(|database| paths.iter().all(|path| self.is_backed_up(path, database)))
     }
 
     fn is_backed_up(&self, path: &str, database: &str) -> bool {
-        // The index of SQLite's log and the list of Redis's logs hold no data.
+        // SQLite's WAL index and Redis's AOF manifest hold no data.
         if path != database && (path.ends_with("-shm") || path.ends_with(".manifest")) {
             return true;
         }
@@ -45,19 +45,20 @@ impl Context<'_> {
         matches!(fs::exists(&real), Ok(false)) || self.snapshots.iter().any(has)
     }
 
-    /// Whether the file `real` is a copy of `source`, finished or not.
+    /// Whether the file `real` is a complete or partial copy of `source`.
     fn is_copy(&self, real: &str, snapshot: &Snapshot, source: &str) -> bool {
         let (Ok(file), Ok(source)) = (File::open(real), SnapPath::parse(source.as_bytes())) else {
             return false;
         };
         let mut comparison = Comparison { file, matches: true };
-        // If the source is missing or damaged, a rest of the file remains.
+        // If the source is missing or damaged, part of the file stays unread and the check below fails.
         let _ = cat(&self.reading, snapshot, &source, &mut comparison);
         comparison.matches && matches!(comparison.file.read(&mut [0]), Ok(0))
     }
 }
 
-/// Compares chunks with a file. A restore writes chunks in any order, so whole ones may still be holes.
+/// Compares chunks with a file. A restore writes chunks in any order, so a chunk that is still all zeros also
+/// matches.
 struct Comparison {
     file: File,
     matches: bool,

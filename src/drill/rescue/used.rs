@@ -1,10 +1,13 @@
-//! Finds databases that people have used since an earlier rescue restored their files. They stay.
+//! Finds databases that have been used since an earlier rescue restored them, so that they are not
+//! overwritten.
 //!
-//! A finished rescue leaves a mark for each job and target. A database is in use if its file, or the log
-//! beside it, has changed since. While another rescue writes, files also change without people, so the mark
-//! then names the databases. If that rescue is interrupted, all others are judged by their contents.
+//! A finished rescue leaves a timestamped mark for each job and target. A database is in use if its file or
+//! log has changed since then. A later rescue changes files too, so before it writes, it replaces the
+//! timestamp with a list of the databases in use. If that rescue is interrupted, unlisted databases are
+//! judged by their contents.
 //!
-//! A database that no mark accounts for stays too, like one in a server: the marks may have been lost.
+//! An existing database file with no mark is also left alone, just like an existing database in a server,
+//! because the marks may have been lost.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -27,28 +30,28 @@ use crate::sys::file::{atomic_write, read_bounded};
 /// The file with all marks, in the state directory.
 const RESTORED: &str = "restored.json";
 const RESTORED_MAX_BYTES: u64 = 16 << 20;
-/// A part of the finding about a file that a program was using.
+/// Text that identifies the finding for a file skipped because a program was using it.
 pub const NOT_RESTORED: &str = "it was not restored";
 /// The finding about a database file that no rescue is known to have restored.
 pub const TAKEN: &str = "a database is there already, and may have newer data; it stays as it is";
 
-/// A database that stays as it is.
+/// A database that is left untouched.
 pub struct Kept {
     /// `HOST/JOB`.
     pub job: String,
-    /// The check that fails because of it, unless an earlier rescue has restored it.
+    /// The check to report as failed; `None` if an earlier rescue restored the database.
     pub fails: Option<String>,
 }
 
-/// The state of a job below one directory, as rescues on this machine have left it.
+/// The state in which rescues on this machine left one job in one target directory.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Mark {
     /// `HOST/JOB`.
     job: String,
     target: String,
-    /// The end of the last rescue; none while another one is writing.
+    /// When the last rescue ended; `None` while a rescue is writing.
     until: Option<Timestamp>,
-    /// Database files in use when that rescue began.
+    /// Database files that were in use when the latest rescue began.
     used: BTreeSet<String>,
     /// Paths and dumps that were not restored completely.
     lacks: BTreeSet<String>,
@@ -77,7 +80,7 @@ impl Mark {
     /// Whether this job has restored the database `file` completely, from `dump` if any.
     fn has_restored(&self, file: &str, dump: Option<&str>) -> bool {
         let lacks = |path: &String| Path::new(file).starts_with(file_of(&self.target, path));
-        // An interrupted rescue may not have finished it.
+        // An interrupted rescue may have left the file incomplete.
         (self.until.is_some() || self.used.contains(file))
             && !self.taken.contains(file)
             && match dump {
@@ -95,7 +98,7 @@ impl Mark {
     }
 }
 
-/// The database to which `file` belongs, if any. The logs of Redis count as one, by their directory.
+/// The database that `file` belongs to, if any. Redis's AOF directory is treated as one database.
 fn database(file: &str) -> Option<&str> {
     let path = Path::new(file);
     match path.parent().filter(|parent| parent.ends_with("appendonlydir")) {
@@ -107,7 +110,7 @@ fn database(file: &str) -> Option<&str> {
     }
 }
 
-/// When the database `file` last changed, or a log beside it.
+/// The latest ctime of the database `file` and its logs.
 fn changed(file: &Path) -> Option<Timestamp> {
     let mut all = vec![file.to_owned()];
     all.extend(["-wal", "-journal"].map(|end| PathBuf::from(format!("{}{end}", file.display()))));
@@ -125,7 +128,7 @@ fn changed(file: &Path) -> Option<Timestamp> {
     all.iter().filter_map(time).max()
 }
 
-/// The database files that `plan` would overwrite though people may have used them.
+/// The database files that `plan` would overwrite even though they may have been used.
 pub fn find(
     plan: &Plan,
     jobs: &[Rehearsal],
@@ -140,7 +143,7 @@ pub fn find(
         for file in all.filter(|file| mark.is_none_or(|mark| mark.is_used(file, is_unchanged))) {
             let is_ours = mark.is_some_and(|mark| mark.has_restored(file, dump));
             let check = dump.map_or(FILES.to_owned(), |name| format!("database {name}"));
-            // A dump is better than a copy of the file.
+            // A dump takes precedence over a plain copy of the same file.
             if dump.is_some() || !found.contains_key(file) {
                 found.insert(
                     file.to_owned(),
@@ -156,7 +159,7 @@ pub fn find(
             Work::Verify(_) => {}
         }
     }
-    // Only its log may have changed.
+    // Also check files in use: a database's log may have changed even if its main file has not.
     for (id, used) in &plan.forecast.in_use {
         look(*id, &[file_of(&plan.content.target.root, &used.below)], None);
     }
@@ -192,8 +195,8 @@ fn is_redis(file: &Path) -> bool {
     file.extension().is_some_and(|end| end == "rdb") || file.ends_with("appendonlydir")
 }
 
-/// Notes that a rescue is about to write the files of `jobs`; returns the earlier marks, for [`write`] if it
-/// does not.
+/// Records that a rescue is about to write the files of `jobs`. Returns the previous marks, which [`write`]
+/// can put back if nothing gets written.
 pub fn begin(jobs: &[Rehearsal], state_dir: &Path) -> Result<Vec<Mark>, DrillError> {
     let before = read(state_dir);
     let mut marks = before.clone();

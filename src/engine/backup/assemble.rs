@@ -1,7 +1,8 @@
 //! The assembler: goes through the sources in order, compares them with the previous backup, hands out work,
 //! and builds the trees bottom-up until the root's is stored.
 //!
-//! It is a single thread and reads no files. The depth of the tree and the work under way bound its memory.
+//! It runs on one thread and reads no files. Its memory use is bounded by the depth of the tree and the work
+//! in progress.
 
 mod files;
 mod looks;
@@ -46,7 +47,7 @@ pub struct Context<'e, 'c> {
     /// The previous backup, if it can be used.
     pub catalogue: Option<&'c Catalogue>,
     pub sources: usize,
-    /// True if everything in the catalogue is known to be stored: single chunks need not be looked up.
+    /// True if all chunks in the catalogue are known to be stored, so they need not be looked up.
     pub all_there: bool,
     /// Queue for small files, pieces and trees.
     pub jobs: Sender<Job<'c>>,
@@ -56,11 +57,11 @@ pub struct Context<'e, 'c> {
     pub notes: &'e Notes<'e>,
     pub clock: &'e dyn Clock,
     pub interrupt: &'e Interrupt,
-    /// Set when all threads must give up.
+    /// Set when all threads must abort.
     pub stopped: &'e AtomicBool,
 }
 
-/// Backs up everything below `root`; returns the chunks of the tree of `/`, with the entry `attached`.
+/// Backs up everything below `root`, adds `attached` to `/`, and returns the root tree's chunks.
 pub fn assemble<'c>(
     context: &Context<'_, 'c>,
     root: &Arc<Ticket>,
@@ -112,7 +113,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         self.go_through(vec![frame])?;
         self.look_again()?;
         if self.lost.len() == self.context.sources && !self.has_attached {
-            // An empty snapshot would pass for a backup.
+            // No source was readable. Fail, because an empty snapshot would look like a successful backup.
             let lost = self.lost.swap_remove(0);
             return Err(BackupError::Source { path: show_path(&lost.0), source: lost.1 });
         }
@@ -156,7 +157,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         self.lost.push((path, error));
     }
 
-    /// Puts the attached entry in its place by name; called when the frame of `/` is opened and when it ends.
+    /// Inserts the attached entry into `/` once the walk reaches its position in name order.
     fn attach(&mut self, frame: &Frame<'c>) {
         let next = frame.scanned.entries.front().map(|found| &found.listed.name);
         let due = |entry: &mut Entry| next.is_none_or(|next| *next > entry.name);
@@ -290,8 +291,9 @@ impl<'c> Assembler<'_, '_, 'c> {
         Ok(None)
     }
 
-    /// Reports a directory whose disk is not mounted any more, whatever was written there since, and returns
-    /// true. Every backup repeats it until the disk is back, or `--force` says that it is gone on purpose.
+    /// Reports a former mount point whose disk is no longer mounted, even if files have been written there
+    /// since, and returns true if so. Every backup repeats the report until the disk is back, or `--force`
+    /// confirms that it was removed on purpose.
     fn miss_mount(
         &self,
         scanned: &mut Scanned,
@@ -304,7 +306,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         };
         let is_missing = if old.key.is_mount_root() {
             let before = self.context.catalogue.and_then(|catalogue| catalogue.directory(path));
-            // A sandbox, such as systemd's, mounts directories on themselves.
+            // Compare inodes, because a sandbox such as systemd's bind-mounts directories onto themselves.
             let is_other = old.key.ino() != key.ino() || scanned.is_bare();
             is_other && before.is_some_and(|before| before.entry_count > 0)
         } else {
@@ -320,10 +322,10 @@ impl<'c> Assembler<'_, '_, 'c> {
         is_missing
     }
 
-    /// Warns about a source that is empty now and was not at the previous backup: most often
-    /// its disk is not mounted. It warns once, because the next backup compares with this one. But every
-    /// snapshot records it while the directory stays empty, so that no restore empties the disk, and the last
-    /// snapshot that has its files counts as the last complete one.
+    /// Warns about a source that has become empty since the previous backup, usually because its disk is not
+    /// mounted. The warning appears only once, but every snapshot records the fault while the directory stays
+    /// empty. That stops a restore from emptying the disk, and keeps the last snapshot with the files as the
+    /// last complete one.
     fn doubt_emptiness(
         &self,
         scanned: &mut Scanned,
@@ -442,14 +444,14 @@ impl<'c> Assembler<'_, '_, 'c> {
             return self.tree_done(number, chunks);
         }
         let mut slots = std::mem::take(&mut node.slots);
-        // Entries found by a second look were added last.
+        // Sort, because entries found by a rescan were appended out of order.
         slots.sort_by(|one, other| one.name.cmp(&other.name));
         let left_out = std::mem::take(&mut node.left_out);
         let job = TreeJob { node: number, path: node.path.clone(), slots, left_out };
         self.context.jobs.send(Job::Tree(job)).map_err(|_| self.worker_error())
     }
 
-    /// Enters a directory whose tree is stored in its parent.
+    /// Records a directory in its parent, once the directory's tree has been stored.
     fn tree_done(&mut self, number: u64, chunks: ChunkList) -> Result<(), BackupError> {
         let mut node = self.nodes.remove(&number).ok_or(BackupError::Worker)?;
         let Some(parent) = node.parent else {

@@ -29,7 +29,7 @@ struct Folder {
     folders: BTreeMap<String, Folder>,
 }
 
-/// Checks that no two contributors use the same place.
+/// Checks that the contributors' paths are valid and do not overlap.
 pub fn check(contributors: &[Box<dyn Contributor>]) -> Result<(), BackupError> {
     let attachments: Vec<Attachment> = contributors.iter().map(|one| one.attachment()).collect();
     for (index, attachment) in attachments.iter().enumerate() {

@@ -1,9 +1,9 @@
 //! The catalogue: a local record of the previous backup, which saves reading unchanged files.
 //!
-//! A writer cannot read old trees, because they are sealed to the recovery keys. So it keeps here, for each
-//! directory, the chunks of its tree, and for each entry its metadata and its finished line of the tree. The
-//! line of an unchanged entry is copied; the tree of an unchanged directory is not even assembled. An
-//! unchanged entry therefore costs one `statx`.
+//! A writer cannot read old trees, because they are sealed to the recovery keys. The catalogue therefore
+//! stores each directory's tree chunks, and each entry's metadata and encoded tree line. An unchanged entry's
+//! line is copied, and an unchanged directory's tree is reused whole, so an unchanged entry costs one
+//! `statx`.
 //!
 //! The file is written in one pass and has a checksum for each record. It is only a cache: a damaged record
 //! counts as missing, and its files are read again.
@@ -29,12 +29,12 @@ const MARK: &[u8; 8] = b"LBCAT\0\0\x03";
 const RECORD_HEADER_BYTES: usize = 28;
 /// Bytes of an index row: path hash 16, offset 8.
 const INDEX_ROW_BYTES: usize = 24;
-/// Bytes of records that stay in memory after they were read: most are needed only once.
+/// Maximum bytes of records kept in memory after being read; most are needed only once.
 const RESIDENT_MAX_BYTES: usize = 4 << 20;
 /// Bytes at the very end: number of records 8, length of the description 8, checksum 32.
 const FOOTER_BYTES: usize = 48;
-/// Bytes of an entry before its name: see [`StatKey::encode`], then name length 2, line length 4, and one
-/// that is 1 if the next backup may copy the line.
+/// Bytes of an entry before its name: the key ([`StatKey::encode`]), name length 2, line length 4, and a flag
+/// byte that is set if the next backup may copy the line.
 const ENTRY_HEADER_BYTES: usize = StatKey::BYTES + 7;
 
 /// Identifies the previous backup, and lists the conditions under which the catalogue is still valid.
@@ -42,29 +42,29 @@ const ENTRY_HEADER_BYTES: usize = StatKey::BYTES + 7;
 pub struct Description {
     pub repository: String,
     pub snapshot: Option<SnapshotId>,
-    /// The epoch of garbage collection at that time.
+    /// The garbage collection epoch at the time of the backup.
     pub epoch: u64,
-    /// The segments of the index at that time, with those that the backup published.
+    /// The index segments at the time of the backup, including those it published.
     pub segments: Vec<SegmentName>,
-    /// Names of users as they were written into lines.
+    /// User names as written into tree lines.
     pub users: BTreeMap<u32, Option<String>>,
-    /// Names of groups, likewise.
+    /// Group names as written into tree lines.
     pub groups: BTreeMap<u32, Option<String>>,
     /// Options that affect the lines' contents; see `BackupOptions::fingerprint`.
     pub options: String,
-    /// Packs that were missing or damaged then: no line relies on them.
+    /// Packs already known to be missing or damaged, so no line relies on them.
     #[serde(default)]
     pub gone: Vec<PackName>,
 }
 
-/// Metadata that reveal whether an entry has changed.
+/// The metadata used to detect whether an entry has changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct StatKey {
     kind: u8,
     mode: u32,
     uid: u32,
     gid: u32,
-    /// The number of links; for a directory instead 1 if something is mounted there, otherwise 0.
+    /// The link count. For a directory: 1 if it is a mount point, otherwise 0.
     nlink: u32,
     size: u64,
     ino: u64,
@@ -73,10 +73,10 @@ pub struct StatKey {
     rdev: (u32, u32),
 }
 
-/// Metadata that are ignored in the comparison.
+/// Metadata to ignore when detecting changes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Leniency {
-    /// Ignore the change time, for file systems that invent it.
+    /// Ignore ctime, for file systems where it is unreliable.
     pub ignore_ctime: bool,
     /// Ignore the inode number, for network file systems.
     pub ignore_inode: bool,
@@ -93,7 +93,8 @@ impl StatKey {
             mode: stat.mode12,
             uid: stat.uid,
             gid: stat.gid,
-            // A directory's link count and size follow from its entries, which are compared themselves.
+            // Ignore a directory's link count and size: they follow from its entries, which are compared
+            // anyway.
             nlink: if is_dir { stat.is_mount_root().into() } else { stat.nlink },
             size: if is_dir { 0 } else { stat.size },
             ino: stat.ino,
@@ -103,7 +104,7 @@ impl StatKey {
         }
     }
 
-    /// Whether it is a directory on which something is mounted.
+    /// Whether the entry is a directory that is a mount point.
     pub fn is_mount_root(&self) -> bool {
         self.kind == FileKind::Dir as u8 && self.nlink == 1
     }
@@ -117,7 +118,7 @@ impl StatKey {
         self.matches(other, Leniency { ignore_ctime: true, ignore_inode: false })
     }
 
-    /// True if nothing that counts differs.
+    /// True if the keys are equal, apart from the fields that `leniency` ignores.
     pub fn matches(&self, other: &Self, leniency: Leniency) -> bool {
         let mut other = *other;
         if leniency.ignore_ctime {
@@ -249,7 +250,7 @@ impl Catalogue {
 }
 
 impl<'a> DirRecord<'a> {
-    /// Reads a record as it is in the file.
+    /// Decodes a record from its on-disk form.
     pub fn decode(record: &'a [u8]) -> Option<Self> {
         let payload = record.get(RECORD_HEADER_BYTES..)?;
         let count = u32::from_le_bytes(payload.get(..4)?.try_into().ok()?) as usize;
@@ -289,7 +290,7 @@ pub struct RecordBuilder {
 }
 
 impl RecordBuilder {
-    /// Adds the next entry in the order of names; the next backup reads it again unless it is `trusted`.
+    /// Adds the next entry in name order. The next backup reads it again unless it is `trusted`.
     pub fn push(&mut self, name: &[u8], key: &StatKey, line: &[u8], trusted: bool) {
         key.encode(&mut self.entries);
         // Names are at most NAME_MAX_BYTES and lines at most TREE_LINE_MAX_BYTES long.
@@ -358,7 +359,7 @@ impl CatalogueWriter {
         self.write(hash, &header, payload);
     }
 
-    /// Adds a directory that is as it was at the previous backup.
+    /// Copies the record of an unchanged directory from the previous catalogue.
     pub fn copy(&mut self, old: &DirRecord<'_>) {
         let (header, payload) = old.record.split_at(RECORD_HEADER_BYTES);
         let mut hash = [0; 16];

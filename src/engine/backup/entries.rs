@@ -23,7 +23,7 @@ pub struct EntryMaker {
     with_atime: bool,
     owners: Owners,
     names: OwnerNames,
-    /// Numbers given to the file systems met so far, by device.
+    /// The number assigned to each file system seen so far, by device.
     systems: HashMap<u64, u64>,
 }
 
@@ -45,8 +45,8 @@ impl EntryMaker {
         entry.group = group.or_insert_with(|| owners.group_name(entry.gid).map(|n| n.to_string())).clone();
     }
 
-    /// An identifier shared by all names of a file; `None` for a single name. Device numbers change at each
-    /// boot, so the snapshot uses numbers of its own, in the order in which it meets such files.
+    /// An identifier shared by all hard links to a file; `None` if there is only one link. Device numbers can
+    /// change at each boot, so the snapshot numbers file systems in the order it encounters them.
     pub fn group(&mut self, stat: &Stat) -> Option<(u64, u64)> {
         if stat.nlink < 2 {
             return None;

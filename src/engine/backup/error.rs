@@ -43,23 +43,23 @@ pub enum BackupError {
     /// A source cannot be used as given.
     #[error("{0}")]
     Usage(String),
-    /// The program whose output was to be backed up failed: which one, how, and the end of its messages.
+    /// The program being backed up failed. Holds its name, how it failed, and its last messages.
     #[error("{0}; no snapshot was made, because an incomplete dump is worse than none")]
     Command(String),
     #[error("{what}; no snapshot was made; to make one without it, set `required = false`")]
     Attachment {
-        /// Which one, and why.
+        /// Which attachment failed, and why.
         what: String,
     },
-    /// Preparing the machine for reading its files failed, or undoing that.
+    /// Freezing or thawing the sources failed.
     #[error("{what}; no snapshot was made")]
     Guard { what: String },
-    /// A stream without contents.
+    /// The stream is empty.
     #[error("{name} would be empty; no snapshot was made")]
     Empty { name: String },
     #[error("{name} cannot be read to its end; no snapshot was made")]
     Stream { name: String, source: std::io::Error },
-    /// A file of this machine's own state cannot be written.
+    /// A local state file cannot be written.
     #[error("{path:?} cannot be used")]
     Local { path: PathBuf, source: std::io::Error },
     /// Another run of the job is active.

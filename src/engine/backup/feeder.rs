@@ -87,7 +87,8 @@ pub fn with_feeder<T>(
 }
 
 impl Feeder<'_, '_> {
-    /// Stores `content` to its end as a private file `name`, displayed as `shown`, and returns its entry.
+    /// Stores all of `content` as a private file `name`, and returns its entry. `shown` is the name for the
+    /// progress display.
     pub fn file(&mut self, shown: &str, name: &str, content: &mut dyn Read) -> Result<Entry, FeedError> {
         self.context.monitor.event(Event::Current(shown));
         let mut pieces = Pieces::new(self.storer.chunker(), (0, 0));
@@ -164,7 +165,7 @@ pub fn slot(entry: Entry, now: Timestamp) -> EntrySlot<'static> {
     }
 }
 
-/// Metadata for a stream: a private file that belongs to the user running the backup, made now.
+/// Synthetic metadata for a stream: a private file created now and owned by the current user.
 fn stat(now: Timestamp, size: u64) -> Stat {
     let (uid, gid) = process::own_ids();
     Stat {

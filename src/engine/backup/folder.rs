@@ -55,7 +55,7 @@ impl Folder {
     }
 
     fn lock(&self) -> MutexGuard<'_, Option<DirHandle>> {
-        // The handle is taken or stored in one step, so a panicking holder leaves it whole.
+        // The handle is taken or stored in one step, so a poisoned lock still holds a valid value.
         self.handle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -87,7 +87,7 @@ impl Drop for Folder {
     }
 }
 
-/// Opens the directory that was opened at `place` before, following nothing below its root.
+/// Reopens the directory at `place`, without following symlinks below its root.
 pub fn reopen(place: &Place) -> SysResult<DirHandle> {
     let root = Path::new(OsStr::from_bytes(place.root_path()));
     patiently(|| DirHandle::open_root(root)?.reopen(place))

@@ -11,7 +11,7 @@ use crate::base::time::Timestamp;
 use crate::repo::tree::{Entry, LeftOut};
 use crate::sys::stat::Stat;
 
-/// Time stamps are coarse: a change within this time after a file's stat may not alter them.
+/// Timestamps are coarse: a second change within this time of the first may not alter them.
 const RACY_NANOS: i128 = 50_000_000;
 
 /// True if any change after `now` will be visible in the metadata.
@@ -22,7 +22,7 @@ pub fn is_settled(now: Timestamp, stat: &Stat) -> bool {
 
 /// A directory in progress.
 pub struct Node<'c> {
-    /// Its place in the parent directory; `None` for `/`.
+    /// The directory's slot in its parent; `None` for `/`.
     pub parent: Option<Slot>,
     pub path: Vec<u8>,
     /// The directory's own entry, without chunks.
@@ -35,23 +35,23 @@ pub struct Node<'c> {
     pub old: Option<DirRecord<'c>>,
     /// True if every entry so far is unchanged.
     pub same: bool,
-    /// Its line in the parent's previous tree, if its own metadata are unchanged.
+    /// The directory's line in its parent's previous tree, if its own metadata is unchanged.
     pub old_line: Option<&'c [u8]>,
 }
 
 /// A directory that is being walked.
 pub struct Frame<'c> {
     pub node: u64,
-    /// The rest of its listing.
+    /// The entries not yet visited.
     pub scanned: Scanned,
     pub old: Vec<EntryRecord<'c>>,
-    /// Number of those already passed.
+    /// The current position in `old`.
     pub old_at: usize,
 }
 
-/// A file with several names.
+/// A file with several hard links.
 pub enum Linked {
-    /// One name is being read; the others wait for it.
+    /// The file is being read through one link; these other links wait for the result.
     Waiting(Vec<(FileJob, Stat)>),
     Read(Arc<FileRead>),
 }

@@ -1,4 +1,4 @@
-//! A hook around the reading of files: what it freezes is frozen only then, not while packs are stored.
+//! A hook around file reading, so that a freeze does not have to last until all packs are stored.
 
 /// Called before the first file is read and after the last, even if the backup fails.
 pub trait FilesGuard: Send {

@@ -1,4 +1,4 @@
-//! Identifies the runs of one job on this machine: its key, its lock, and the owner names for its catalogue.
+//! Per-job state on this machine: the job's key, its lock, and the owner names for its catalogue.
 
 use std::path::Path;
 
@@ -12,7 +12,7 @@ use crate::store::key::Key;
 use crate::sys::file::create_private_dir;
 use crate::sys::lock::{Lock, LockError};
 
-/// The key that backups of the same job share: the job's name and the sources, or the host and the sources.
+/// A key shared by all backups of one job: a hash of the job name (or else the host) and the sources.
 pub fn job_key(options: &BackupOptions, names: &[String]) -> String {
     let mut hasher = blake3::Hasher::new();
     match &options.job {
@@ -38,8 +38,8 @@ pub fn lock_job(state_dir: &Path, job: &str) -> Result<Option<Lock>, BackupError
     }
 }
 
-/// Removes the session record that an interrupted run of the job left in the repository, so that `prune` does
-/// not wait for it, and remembers that of this run. Errors are ignored: they only make `prune` wait.
+/// Deletes the session record left by an interrupted run of the job, so that `prune` does not wait for it,
+/// then saves this run's session key. Errors are ignored: at worst `prune` has to wait.
 pub fn replace_announcement(client: &Client, state_dir: &Path, job: &str, session: &Key) {
     let note = state_dir.join("locks").join(format!("{job}.session"));
     let left = std::fs::read_to_string(&note).ok();
@@ -51,7 +51,7 @@ pub fn replace_announcement(client: &Client, state_dir: &Path, job: &str, sessio
     let _ = std::fs::write(&note, session.as_str());
 }
 
-/// The owner names of this backup, with those that copied lines of the previous one may still contain.
+/// Merges this backup's owner names with the previous backup's, which copied lines may still use.
 pub fn merged_names(old: Option<Description>, new: &OwnerNames) -> OwnerNames {
     let mut names = new.clone();
     if let Some(old) = old {

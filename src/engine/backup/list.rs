@@ -24,21 +24,21 @@ use crate::sys::path::Place;
 use crate::sys::patience::patiently;
 use crate::sys::stat::{FileKind, Stat};
 
-/// Names in a directory that are sources or lead to some.
+/// The entries of a directory that are sources or lead to sources.
 type Named = BTreeMap<Vec<u8>, RootNode>;
 
 #[derive(Debug)]
 pub struct Scanned {
     pub dir: Arc<Folder>,
-    /// Its own metadata, from before its names were read.
+    /// The directory's own metadata, read before it was listed.
     pub stat: Stat,
-    /// When they were read: by the real clock, because they are compared with the file system's times.
+    /// When `stat` was read. Uses the real clock, because it is compared with file system timestamps.
     pub seen: Timestamp,
-    /// The rules that applied to it; none for a directory that only leads to sources.
+    /// The rules applied to the directory; `None` if it only leads to sources.
     pub filter: Option<Arc<DirFilter>>,
     pub xattrs: Vec<(Vec<u8>, Vec<u8>)>,
     pub flags: u32,
-    /// Entries to back up, in the order of names.
+    /// Entries to back up, sorted by name.
     pub entries: VecDeque<Found>,
     /// Entries that a rule leaves out, with the reason.
     pub excluded: Vec<(Vec<u8>, Reason)>,
@@ -48,11 +48,11 @@ pub struct Scanned {
     pub vanished: Vec<(Vec<u8>, u64)>,
     /// Sources that cannot be reached.
     pub lost: Vec<(Vec<u8>, SysError)>,
-    /// Why the contents are left out altogether, if they are.
+    /// The reason, if all the contents are excluded.
     pub contents: Option<Reason>,
-    /// Why the directory's own metadata are incomplete, if they are.
+    /// The reason, if the directory's own metadata is incomplete.
     pub own_fault: Option<String>,
-    /// Warnings about ignore files and marks.
+    /// Warnings about ignore files and marker files.
     pub warnings: Vec<String>,
     /// True if the directory only leads to sources, and nothing else in it is wanted.
     pub is_between: bool,
@@ -65,7 +65,7 @@ pub struct Scanned {
 pub struct Found {
     pub listed: Listed,
     pub next: Next,
-    /// True if the user named it as a source.
+    /// True if the user named this entry as a source.
     pub is_source: bool,
 }
 
@@ -76,7 +76,7 @@ pub enum Next {
     Take,
     /// A directory, to be listed through this ticket.
     Enter(Arc<Ticket>),
-    /// A directory that is kept empty, for this reason.
+    /// A directory stored without its contents, for the given reason.
     Keep(Reason),
     /// A directory that cannot be opened.
     Closed(SysError),
@@ -127,7 +127,7 @@ impl Scanned {
         LeftOut { names: excluded.cloned().collect(), unread, ..LeftOut::default() }
     }
 
-    /// True if there is nothing here at all, wanted or not.
+    /// True if the directory is completely empty, without even excluded entries.
     pub fn is_bare(&self) -> bool {
         self.entries.is_empty()
             && self.excluded.is_empty()
@@ -263,7 +263,7 @@ impl Walk<'_> {
         Ok(listing)
     }
 
-    /// Includes what is known of an entry that cannot be examined, such as a dead mount point.
+    /// Handles an entry for which `stat` fails, such as a dead mount point.
     fn take_unseen(
         &self,
         scanned: &mut Scanned,
@@ -290,7 +290,7 @@ impl Walk<'_> {
         } else {
             Next::Closed(SysError::new("look at", &below[..], error))
         };
-        // The owner is unknown, so the parent directory's metadata are used.
+        // The owner is unknown, so use the parent directory's metadata.
         let stat = Stat { ino: 0, ..scanned.stat.clone() };
         found.push(Found { listed: Listed { name, stat }, next, is_source: false });
     }
@@ -309,7 +309,7 @@ impl Walk<'_> {
         let dir = patiently(|| self.open_path(path, DirHandle::open_way))?;
         let mut scanned = Scanned::open(self, dir.clone())?;
         scanned.is_between = true;
-        // The user did not ask for this directory itself.
+        // The directory is not itself a source, so its unreadable attributes are not a fault.
         scanned.own_fault = None;
         for (name, node) in named {
             let below = join(path, &name);
@@ -322,7 +322,7 @@ impl Walk<'_> {
     }
 }
 
-/// Says that a file is incomplete because an attribute cannot be read.
+/// The fault message for an unreadable extended attribute.
 pub fn unreadable_attribute(name: &[u8], error: &io::Error) -> String {
     format!("its attribute {} cannot be read: {error}", String::from_utf8_lossy(name))
 }

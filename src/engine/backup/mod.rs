@@ -10,8 +10,8 @@
 //! - directories are encoded bottom-up, each after its last entry ([`trees`]);
 //! - storing the snapshot is the commit ([`run`]).
 //!
-//! Packs that the store has lost do not count as stored, so the next backup stores their data again as far
-//! as the sources still have it.
+//! If the store has lost packs, the next backup stores their data again, provided that the sources still have
+//! it.
 
 pub mod assemble;
 pub mod attach;

@@ -25,7 +25,7 @@ pub struct State {
     /// The first warnings; see `WARNINGS_KEPT`.
     pub warnings: Vec<String>,
     pub names: OwnerNames,
-    /// Sources and mounted disks that could not be reached, spelled for display.
+    /// Display paths of sources and mounted disks that could not be reached.
     pub missing: Vec<String>,
 }
 
@@ -54,7 +54,7 @@ impl<'a> Notes<'a> {
         self.monitor.event(Event::Warning(text));
     }
 
-    /// Adds a fault: this source is not complete in the snapshot.
+    /// Records a fault: `path` is incomplete in the snapshot.
     pub fn fault(&self, path: &[u8], what: &str) {
         self.state().faults += 1;
         self.warn(&format!("{}: {what}", show_path(path)));
@@ -65,13 +65,13 @@ impl<'a> Notes<'a> {
         self.state().missing.push(show_path(path));
     }
 
-    /// Adds a fault of a whole source or mounted disk, which restores will name.
+    /// Records a fault for a missing source or mounted disk, so that restores can report it.
     pub fn lose(&self, path: &[u8], what: &str) {
         self.miss(path);
         self.fault(path, what);
     }
 
-    /// Records something unreadable. A vanished file is no fault: on a busy system that happens every day.
+    /// Records an unreadable entry. A vanished file is not a fault, as that is routine on a busy system.
     pub fn unreadable(&self, path: &[u8], error: &SysError) {
         match error.io_kind() {
             io::ErrorKind::NotFound => self.vanished(path),
@@ -126,7 +126,7 @@ impl<'a> Notes<'a> {
         self.monitor.event(Event::Current(&show_path(&join(dir, &listed.name))));
     }
 
-    /// Corrects the count of changed files: the file was read, and equals the previous backup's.
+    /// Recounts a changed file as unmodified, after reading showed that it matches the previous backup.
     pub fn read_the_same(&self) {
         let statistics = &mut self.state().statistics;
         statistics.files_changed -= 1;

@@ -39,7 +39,7 @@ pub struct BackupOptions {
     pub user: Option<String>,
     pub job: Option<String>,
     pub tags: Vec<String>,
-    /// The snapshot's time, if it is not now.
+    /// Overrides the snapshot's time, which defaults to now.
     pub time: Option<Timestamp>,
     /// Read every file, even if the catalogue says that it is unchanged.
     pub force: bool,
@@ -48,7 +48,7 @@ pub struct BackupOptions {
     pub with_atime: bool,
     /// zstd level; 0 is the default.
     pub level: i32,
-    /// Accept an empty stream. It is an error otherwise, because no dump is empty.
+    /// Accept an empty stream. By default that is an error, because a valid dump is never empty.
     pub allow_empty: bool,
     /// Threads that read and compress; 0 means one per CPU.
     pub threads: usize,
@@ -57,7 +57,7 @@ pub struct BackupOptions {
 }
 
 impl BackupOptions {
-    /// The options that affect the contents of trees. A catalogue is only valid for the same ones.
+    /// The options that affect the contents of trees. Changing them invalidates the catalogue.
     pub fn fingerprint(&self) -> String {
         format!("atime={}", self.with_atime)
     }

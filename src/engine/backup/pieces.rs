@@ -87,7 +87,7 @@ impl<'k> Pieces<'k> {
     }
 }
 
-/// Stores a piece; returns the file's data if that was the last one missing.
+/// Stores a piece. Returns the file's result once all its pieces are stored.
 pub fn store_piece(
     piece: Piece,
     writer: &mut BlockWriter<'_, '_>,

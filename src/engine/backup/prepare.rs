@@ -21,13 +21,13 @@ pub struct Resolved {
     pub roots: Option<RootNode>,
     /// The sources that exist, as the snapshot names them.
     pub names: Vec<String>,
-    /// All sources that the user named; they distinguish one job from another.
+    /// All sources that the user named, including missing ones. They are part of the job's key.
     pub(super) asked: Vec<String>,
     pub(super) filter: Filter,
     pub(super) contributors: Vec<Box<dyn Contributor>>,
     pub(super) guard: Option<Box<dyn FilesGuard>>,
     pub(super) redirects: Redirects,
-    /// Places that are missing from the file system's snapshot, and why.
+    /// Paths that are missing from the file system snapshot, with the reason.
     pub(super) missing: Vec<(PathBuf, String)>,
     /// Warnings about sources that do not exist.
     pub(super) faults: Vec<(PathBuf, String)>,
@@ -41,9 +41,9 @@ impl Resolved {
         self.roots.as_ref().map(RootNode::sources).unwrap_or_default()
     }
 
-    /// Reads everything at or below the first path of each pair from below the second one, but keeps the
-    /// original names. `missing` lists places below the sources that are not there, with the reason: each is
-    /// a fault, unless a pattern leaves it out.
+    /// For each `(from, to)` in `redirects`, reads files from `to` but records them under `from`. `missing`
+    /// lists source paths that are unavailable there, with the reason; each is a fault unless a pattern
+    /// excludes it.
     pub fn redirected(self, redirects: Redirects, mut missing: Vec<(PathBuf, String)>) -> Self {
         let (rules, sources) = (self.filter.of_stored(), self.source_paths());
         let is_out =
@@ -55,7 +55,7 @@ impl Resolved {
         Self { redirects, missing, ..self }
     }
 
-    /// Also leaves out lifeboat's own directories `own`, always.
+    /// Excludes lifeboat's own directories, regardless of other rules.
     pub(super) fn sparing(mut self, own: [PathBuf; 2]) -> Self {
         self.filter = self.filter.sparing(own);
         self

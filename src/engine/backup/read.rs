@@ -21,20 +21,20 @@ use crate::sys::patience::patiently;
 use crate::sys::stat::Stat;
 
 const BUFFER_BYTES: usize = 1 << 20;
-/// How long a page that was changed through a memory mapping can be changed again without a new time stamp:
-/// until it is written to the disk, which the kernel does after 35 seconds at most; doubled.
+/// How long writes through a memory mapping may go without updating the timestamp. A dirty page can change
+/// unnoticed until the kernel writes it back, after at most 35 seconds; this is twice that.
 const UNSEEN_SECONDS: u64 = 70;
-/// Most bytes read beyond the reported end of a file: some files never end.
+/// Maximum bytes read beyond a file's reported length, because some files never end.
 const BEYOND_MAX_BYTES: u64 = 64 << 20;
 
 #[derive(Debug)]
 pub struct FileRead {
-    /// Metadata from when it was opened.
+    /// Metadata from when the file was opened.
     pub stat: Stat,
-    /// Whether only its change time shows that something changed while it was read: the contents, if somebody
-    /// reset the modification time, or only the name or mode.
+    /// Whether only the ctime changed during the read. That may be a rename or chmod, or a write after which
+    /// the mtime was reset.
     pub is_touched: bool,
-    /// Whether it may change, or have changed, without a trace in its metadata: through a memory mapping.
+    /// Whether the file may be written through a memory mapping, which its metadata would not show.
     pub is_mapped: bool,
     pub xattrs: Vec<(Vec<u8>, Vec<u8>)>,
     pub flags: u32,
@@ -47,12 +47,12 @@ pub struct FileRead {
     pub chunks: ChunkList,
     /// Why the contents or the metadata may be incomplete.
     pub fault: Option<String>,
-    /// Whether it changed while it was read, other than by growing.
+    /// Whether the file changed during the read, other than by growing.
     pub has_changed: bool,
 }
 
 impl FileRead {
-    /// True if a change will be visible in the metadata. It is not if the reported length is wrong.
+    /// True if the metadata will reveal a change: the reported length is right and the file is not mapped.
     pub fn tells_changes(&self) -> bool {
         self.size == self.stat.size && !self.is_mapped
     }
@@ -70,7 +70,7 @@ pub fn read_file(folder: &Folder, name: &[u8], take: &mut dyn FnMut(&[u8]) -> bo
     let (mut file, stat) = patiently(|| dir.open_regular_child(name))?;
     let failed = |error: io::Error| dir.error("read", name, error);
     let is_recent = SystemClock.now().seconds.abs_diff(stat.mtime.seconds) < UNSEEN_SECONDS;
-    // A process that opens it after this moment leaves a trace.
+    // Only current writers matter: a process that opens the file later will update its timestamps.
     let is_mapped = is_recent && may_be_written(&file);
     let holes = find_holes(&file, &stat);
     let mut read_bytes = 0;
@@ -159,9 +159,9 @@ fn read_content(
 
 /// Bytes found after the reported end of a file.
 enum Beyond {
-    /// This many, then the end.
+    /// The file ended after this many extra bytes.
     End(u64),
-    /// This many, and still no end.
+    /// The file had still not ended after this many extra bytes.
     Endless(u64),
 }
 

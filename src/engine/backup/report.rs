@@ -7,7 +7,7 @@ use crate::base::time::Timestamp;
 use crate::repo::attachment::Attachment;
 use crate::repo::snapshot::Statistics;
 
-/// Most warnings kept in the report; all are counted, and shown as they occur.
+/// Maximum number of warnings kept in the report. All are counted, and shown as they occur.
 pub const WARNINGS_KEPT: usize = 1000;
 
 #[derive(Clone, Debug, Serialize)]
@@ -17,7 +17,7 @@ pub struct BackupReport {
     pub snapshot: SnapshotId,
     pub host: String,
     pub time: Timestamp,
-    /// The previous snapshot whose catalogue saved reading, if any.
+    /// The previous snapshot, if its catalogue was used to skip unchanged files.
     pub parent: Option<SnapshotId>,
     #[serde(flatten)]
     pub statistics: Statistics,

@@ -1,4 +1,4 @@
-//! The sources as one tree below `/`: directories that only lead to sources, and complete ones.
+//! Arranges the sources, and the directories that lead to them, as one tree below `/`.
 //!
 //! A source is stored where it really is, `/var/home/anna`, but people name it by the path they know,
 //! `/home/anna`. So the links that lead to a source are stored as well: a look-up in the snapshot follows
@@ -14,12 +14,12 @@ use crate::sys::error::{SysError, show_path};
 /// A source, or a directory on the way to one.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct RootNode {
-    /// True if the user named it.
+    /// True if the user named this path as a source.
     pub is_source: bool,
-    /// True if it is a link that leads to a source.
+    /// True for a symlink that leads to a source.
     pub is_link: bool,
-    /// Entries below that are sources or lead to some. A source has them too: a source that was named
-    /// explicitly is backed up even if the one around it excludes it.
+    /// Children that are sources or lead to sources. Sources can nest: an inner source is backed up even if
+    /// the outer one excludes it.
     pub children: BTreeMap<Vec<u8>, RootNode>,
 }
 
@@ -30,7 +30,7 @@ impl RootNode {
         names.fold(self, |node, name| node.children.entry(name.to_vec()).or_default())
     }
 
-    /// The sources below this node, which is `/`.
+    /// The paths of all sources. Call this on the root node.
     pub fn sources(&self) -> Vec<PathBuf> {
         let mut found = Vec::new();
         let mut open = vec![(PathBuf::from("/"), self)];
@@ -47,7 +47,7 @@ impl RootNode {
 
 #[derive(Debug, Default)]
 pub struct Sources {
-    /// Absolute paths without links on the way, sorted.
+    /// Sorted absolute paths, with symlinks in their parent directories resolved.
     pub paths: Vec<PathBuf>,
     /// The tree of these sources.
     pub root: RootNode,
@@ -75,7 +75,7 @@ pub fn resolve(sources: &[PathBuf]) -> Result<Sources, BackupError> {
         found.root.at(&path).is_source = true;
         let mut links = BTreeSet::new();
         let way = if follows_last(source) { source } else { parent_of(source) };
-        // The source itself exists. If a link cannot be added, it is only found by its real path.
+        // If a link cannot be added, the source can still be found by its real path.
         let _ = add_links(way, &mut links);
         links.iter().for_each(|link| found.root.at(link).is_link = true);
         if path.is_symlink() && path.is_dir() {
@@ -102,7 +102,7 @@ fn parent_of(path: &Path) -> &Path {
     path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."))
 }
 
-/// Adds every link that `path` leads through, and those that the links lead through in turn.
+/// Adds every symlink that `path` passes through, recursively.
 fn add_links(path: &Path, links: &mut BTreeSet<PathBuf>) -> std::io::Result<()> {
     for place in path.ancestors() {
         let Some(name) = place.file_name() else { continue };
@@ -121,13 +121,13 @@ fn absolute(source: &Path) -> std::io::Result<PathBuf> {
     if follows_last(source) {
         return std::fs::canonicalize(source);
     }
-    // The last name may be a link and stays one, but it must exist.
+    // The last component must exist, but is not resolved if it is a symlink.
     std::fs::symlink_metadata(source)?;
     let mut path = std::fs::canonicalize(parent_of(source))?.into_os_string().into_vec();
     if path != b"/" {
         path.push(b'/');
     }
-    // A path without a last name is followed.
+    // There is a file name: paths without one were handled by `follows_last` above.
     path.extend_from_slice(source.file_name().unwrap_or_default().as_bytes());
     Ok(PathBuf::from(std::ffi::OsString::from_vec(path)))
 }

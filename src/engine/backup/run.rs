@@ -1,8 +1,9 @@
 //! One backup from beginning to commit.
 //!
-//! The order is the protocol's (src/engine/repo/FORMAT.md): session, epoch record, index; packs, segments,
-//! snapshot, and the epoch record again. A backup that fails before the last step leaves the repository as it
-//! was, except for additional chunks that the next backup will reuse.
+//! The steps follow the protocol in src/engine/repo/FORMAT.md: open a session; read the epoch record and the
+//! index; write packs, segments and the snapshot; then read the epoch record again. A backup that fails
+//! before the last step leaves the repository as it was, except for extra chunks that the next backup will
+//! reuse.
 
 use std::collections::HashSet;
 use std::os::unix::ffi::OsStrExt as _;
@@ -197,7 +198,7 @@ impl Run<'_> {
         let chunker = repository.chunker()?;
         let storer = Storer::new(self.indexed, self.session, self.context.clock, chunker, self.options.level);
         let result = self.take(&storer, resolved, catalogue_path);
-        // Published even if the backup fails: stored chunks need not be stored again.
+        // Publish even if the backup failed, so that the next backup can reuse the stored chunks.
         let finished = match &result {
             Err(BackupError::Pack { .. } | BackupError::Session(_)) => Ok(()),
             _ => storer.finish(),
@@ -257,7 +258,8 @@ impl Run<'_> {
                 }
                 match guard.map_or(Ok(None), |mut guard| guard.after()) {
                     Ok(fault) => fault.iter().for_each(|fault| self.notes.fault(b"/", fault)),
-                    // A machine that may still be frozen is worse than any error of the walk.
+                    // A failed thaw takes precedence over any walk error, because the machine may still be
+                    // frozen.
                     Err(what) => return Err(BackupError::Guard { what }),
                 }
                 Ok(Taken { attached, ..walked? })
@@ -333,7 +335,7 @@ impl Run<'_> {
         Ok(Taken { root, attached: Attached::default(), catalogue: Some(catalogue), old })
     }
 
-    /// True if lines of the previous backup are still valid.
+    /// True if the previous backup's catalogue is still valid.
     fn is_usable(&self, old: &Description) -> bool {
         let owners = Owners::new();
         let same =
@@ -354,14 +356,14 @@ impl Run<'_> {
         let mut gone = self.newly_gone(old);
         let client = self.indexed.repository().client();
         if !gone.is_empty() && client.store().replicas().is_some() {
-            // A replica that was away when they were deleted still has the segments that describe them.
+            // Ignore pruned packs: a replica that missed their deletion still has segments that list them.
             let listed = client.list_stored("index/").unwrap_or_default();
             let segments = listed.iter().filter_map(|meta| segment_name(meta.key.as_str())).collect();
             let described = self.indexed.index().described_in(&segments);
             gone.retain(|pack| described.contains(pack));
         }
         let count = gone.len();
-        // Of replicas, one that is away may have them; that it is away is told in the end.
+        // Do not warn if an unreachable replica may have the packs; its outage is reported at the end.
         if count > 0 && self.indexed.repository().client().away().is_empty() {
             self.notes.warn(&format!(
                 "{} missing or damaged; data that the sources still have is stored again; run `lifeboat \

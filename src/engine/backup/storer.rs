@@ -1,10 +1,10 @@
 //! Stores chunks: from blocks to durable packs and published segments.
 //!
 //! Each worker gathers its own blocks ([`BlockWriter`]), so that chunks read together are compressed
-//! together. All workers share one open pack of each kind, which leaves few half-filled packs. Whoever fills
-//! a pack seals it, and it is stored in the background. Once it is durable, its rows wait for the next
-//! segment, which is published after a number of chunks or after some time: an interrupted backup repeats no
-//! more.
+//! together. All workers share one open pack of each kind, which leaves few half-filled packs. The worker
+//! that fills a pack seals it, and the pack is uploaded in the background. Once it is durable, its rows go
+//! into the next segment. Segments are published after a set number of chunks or a set time, which limits the
+//! work lost if the backup is interrupted.
 
 use std::collections::VecDeque;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -29,9 +29,9 @@ use crate::repo::tree::ChunkList;
 use crate::store::client::Pending;
 use crate::store::key::Key;
 
-/// Packs being stored at a time; each is held in memory.
+/// Maximum concurrent pack uploads; each pack is held in memory.
 const UPLOADS_MAX: usize = 3;
-/// Longest time that durable packs wait for their segment.
+/// Interval after which durable packs are published in a segment.
 const PUBLISH_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Totals of a backup, counted by all threads.
@@ -73,7 +73,7 @@ struct Durable {
 }
 
 impl<'a> Storer<'a> {
-    /// Creates the storer of one session; `level` is zstd's.
+    /// Creates the storer for one session; `level` is the zstd level.
     pub fn new(
         repository: &'a IndexedRepository,
         session: &'a Session,
@@ -210,8 +210,9 @@ impl<'a> Storer<'a> {
         Ok(())
     }
 
-    /// Publishes the durable packs after a failure, so that the next backup builds on them. On a full disk
-    /// this may succeed, because the pack that did not fit was removed. Only the first error is reported.
+    /// Publishes the durable packs after a failure, so that the next backup can reuse them. This may succeed
+    /// even on a full disk, because the pack that did not fit was removed. Errors are ignored, so that the
+    /// original failure is the one reported.
     pub fn salvage(&self) {
         let uploads = std::mem::take(&mut *self.uploads());
         for upload in uploads {
@@ -260,8 +261,8 @@ impl OpenBlock {
     }
 }
 
-/// Size of the next block, after one of `plain` bytes was compressed to `frame` bytes: it should compress to
-/// `BLOCK_FRAME_TARGET_BYTES`, within the limits.
+/// Chooses the next block's size so that it should compress to about `BLOCK_FRAME_TARGET_BYTES`, given that
+/// the last block shrank from `plain` to `frame` bytes.
 fn next_target(plain: usize, frame: usize) -> usize {
     (plain / frame.max(1))
         .saturating_mul(limits::BLOCK_FRAME_TARGET_BYTES)
@@ -314,7 +315,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         Ok(ids)
     }
 
-    /// Returns `ids` in the form for an entry: directly, or as a reference to a list in a separate chunk.
+    /// Builds an entry's chunk list: inline if short, otherwise stored in separate chunks.
     pub fn put_list(&mut self, ids: Vec<ChunkId>) -> Result<ChunkList, BackupError> {
         if ids.len() <= limits::INLINE_CHUNKS_MAX {
             return Ok(ChunkList { ids, indirect: false });
@@ -323,7 +324,7 @@ impl<'s, 'a> BlockWriter<'s, 'a> {
         Ok(ChunkList { ids: self.put_all(ChunkKind::Meta, &bytes)?, indirect: true })
     }
 
-    /// Compresses and passes on the current block; the writer can be used further.
+    /// Compresses the open blocks and passes them to the storer. The writer remains usable.
     pub fn flush(&mut self) -> Result<(), BackupError> {
         self.flush_block(ChunkKind::Data)?;
         self.flush_block(ChunkKind::Meta)

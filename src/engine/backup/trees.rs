@@ -14,15 +14,15 @@ use crate::sys::error::show_path;
 /// State of one entry of a directory that is being backed up.
 #[derive(Debug)]
 pub enum EntryState<'c> {
-    /// Its file is being read, or its directory is incomplete.
+    /// A file that is still being read, or a directory that is not finished.
     Pending,
-    /// It vanished before it was read.
+    /// The entry vanished before it was read.
     Gone,
-    /// It exists but cannot be backed up.
+    /// The entry exists but cannot be backed up.
     Untaken,
     /// Unchanged: the previous backup's line.
     Reused(&'c [u8]),
-    /// Already stored by this backup: its line.
+    /// A line that this backup has already stored.
     Stored(Vec<u8>),
     Fresh(Box<Entry>),
 }
@@ -40,9 +40,9 @@ pub struct EntrySlot<'c> {
 #[derive(Debug)]
 pub struct TreeJob<'c> {
     pub node: u64,
-    /// Its path, for messages.
+    /// The directory's path, for messages.
     pub path: Vec<u8>,
-    /// Its entries, sorted by name, none of them pending.
+    /// The directory's entries, sorted by name; none is pending.
     pub slots: Vec<EntrySlot<'c>>,
     pub left_out: LeftOut,
 }
@@ -52,7 +52,7 @@ pub struct Encoded {
     pub node: u64,
     pub chunks: ChunkList,
     pub record: Vec<u8>,
-    /// Entries that are missing from the tree or changed in it, and why.
+    /// Entries that were dropped or trimmed during encoding, with the reason.
     pub faults: Vec<(Vec<u8>, String)>,
 }
 

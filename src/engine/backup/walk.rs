@@ -18,9 +18,9 @@ use crate::filter::{DirFilter, Filter};
 use crate::sys::dir::DirHandle;
 use crate::sys::error::{SysError, SysResult};
 
-/// Most directories listed ahead: each holds an open handle.
+/// Maximum directories listed ahead; each holds an open handle.
 const DIRS_AHEAD_MAX: usize = 256;
-/// Most entries listed ahead: each takes a few hundred bytes.
+/// Maximum entries listed ahead; each takes a few hundred bytes.
 const ENTRIES_AHEAD_MAX: usize = 1 << 18;
 
 /// A directory that will be needed.
@@ -50,7 +50,7 @@ pub(super) struct Request {
 
 /// Kinds of directory in the walk.
 pub(super) enum What {
-    /// A directory inside a source, with further sources below it.
+    /// A directory inside a source; `named` holds any nested sources.
     Inside { parent: Arc<Folder>, name: Vec<u8>, filter: Arc<DirFilter>, named: BTreeMap<Vec<u8>, RootNode> },
     /// A source that is a directory, or a directory on the way to sources.
     Root(RootNode),
@@ -69,7 +69,7 @@ pub struct Walk<'a> {
     pub(super) folders: Arc<OpenFolders>,
 }
 
-/// Pairs of directories: the contents of the first are read from the second.
+/// `(from, to)` pairs of directories: files are read from `to` but recorded under `from`.
 pub type Redirects = Vec<(PathBuf, PathBuf)>;
 
 impl<'a> Walk<'a> {
@@ -92,12 +92,12 @@ impl<'a> Walk<'a> {
         self.filter
     }
 
-    /// Reads everything at or below the first path of each pair from below the second, such as a snapshot.
+    /// Applies `redirects`, for example to read from a file system snapshot.
     pub fn redirected(self, redirects: &'a Redirects) -> Self {
         Self { redirects, ..self }
     }
 
-    /// Calls `open` with `path`, or with its replacement.
+    /// Calls `open` on `path`, after applying any redirect.
     pub(super) fn open_path(
         &self,
         path: &[u8],
@@ -125,7 +125,7 @@ impl<'a> Walk<'a> {
         Ticket::new(What::Root(root), b"/".to_vec())
     }
 
-    /// Lists directories ahead until the walk is stopped; run by each helping thread.
+    /// Lists directories ahead until the walk is stopped; run by each helper thread.
     pub fn help(&self) {
         while let Some(ticket) = self.next_ticket() {
             if let Some(request) = ticket.begin() {
@@ -140,7 +140,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Ends the helping threads.
+    /// Stops the helper threads.
     pub fn stop(&self) {
         self.stopped.store(true, Ordering::Release);
         let _stack = self.stack.lock().unwrap_or_else(PoisonError::into_inner);
@@ -162,7 +162,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Returns the listing for `ticket`; lists the directory here if no thread has started.
+    /// Returns the listing for `ticket`, producing it on this thread if no helper has started on it.
     pub fn take(&self, ticket: &Ticket) -> SysResult<Scanned> {
         if let Some(request) = ticket.begin() {
             let result = self.list(*request);
@@ -205,7 +205,7 @@ impl Ticket {
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, State> {
-        // The state is replaced in one step, so a panicking holder leaves it whole.
+        // The state is replaced in one step, so a poisoned lock still holds a valid value.
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -24,7 +24,7 @@ pub const SMALL_FILE_MAX_BYTES: u64 = 2 << 20;
 /// Size at which a file that seemed small is streamed after all, because it has grown.
 const GROWN_FILE_BYTES: usize = 8 << 20;
 
-/// How often a file that keeps changing is read, at most.
+/// Maximum number of times to read a file that keeps changing.
 const READS_MAX: usize = 4;
 
 /// The entry that a result belongs to: the directory's number, and the index of the entry in it.
@@ -35,12 +35,12 @@ pub struct FileJob {
     pub slot: Slot,
     pub dir: Arc<Folder>,
     pub name: Vec<u8>,
-    /// Whether the file system invents change times.
+    /// Whether the file system's ctime is unreliable.
     pub ignore_ctime: bool,
 }
 
 impl FileJob {
-    /// Whether only the change time of `read` suggests that it mixes two states of the file.
+    /// Whether a ctime change, and nothing else, suggests that the file was modified during `read`.
     fn is_torn(&self, read: &FileRead) -> bool {
         read.is_touched && !self.ignore_ctime
     }
@@ -114,7 +114,8 @@ fn store_small(
     })
 }
 
-/// Reads a small file into `buffer`, until two readings agree if it may change without a trace.
+/// Reads a small file into `buffer`, retrying if it changes. A file that may be memory-mapped is read until
+/// two reads agree.
 fn read_small(file: &FileJob, buffer: &mut Vec<u8>) -> SysResult<FileRead> {
     let (mut before, mut reads): (Option<Vec<u8>>, _) = (None, 0);
     loop {
@@ -192,7 +193,7 @@ fn stream_file(
         })?;
         reads += 1;
         if file.is_torn(&read) {
-            // Usually it was only renamed, and the second reading stores nothing new.
+            // Retry. Usually the file was only renamed, so the second read stores nothing new.
             if reads < READS_MAX && !stopped.load(Ordering::Acquire) {
                 continue;
             }

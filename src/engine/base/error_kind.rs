@@ -1,7 +1,7 @@
-//! Kinds of failure: the one bridge from errors to exit statuses.
+//! Kinds of failure: the only mapping from errors to exit statuses.
 //!
-//! Every module's error enum answers `kind()` with one of these; only `cli` turns a kind into a
-//! process exit status, and the manual's EXIT STATUS table is rendered from this list.
+//! Every module's error enum has a `kind()` that returns an `ErrorKind`. Only `cli` turns a kind into a
+//! process exit status. The manual's EXIT STATUS table is rendered from this list.
 
 /// The kind of a failure, as far as scripts need to distinguish it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -16,9 +16,9 @@ pub enum ErrorKind {
     Damage,
     /// An objective (RPO, RTO, drill interval) was missed.
     Objective,
-    /// Done, but a replica missed some of it.
+    /// Done, but a replica missed some writes.
     Degraded,
-    /// There is no repository at the named place.
+    /// There is no repository at the given location.
     NoRepository,
     /// Another run of the same job is in progress.
     Busy,
@@ -26,7 +26,7 @@ pub enum ErrorKind {
     Key,
     /// A person has to act first.
     Waiting,
-    /// On battery, on a metered network, or the repository is unreachable: a later run will do it.
+    /// Deferred to a later run: on battery, on a metered network, or the repository is unreachable.
     NotNow,
     /// A signal ended the run.
     Interrupted,
@@ -105,7 +105,7 @@ impl ErrorKind {
     }
 }
 
-/// An error with its causes in one line, without repetitions.
+/// Formats an error and its causes on one line, skipping repeated text.
 pub fn chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut source = error.source();

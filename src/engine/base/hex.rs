@@ -1,4 +1,4 @@
-//! Lower-case hexadecimal, the spelling of every id in names and messages.
+//! Lower-case hexadecimal, used for every id in names and messages.
 
 /// `bytes` as lower-case hexadecimal, two digits per byte.
 pub fn encode(bytes: &[u8]) -> String {

@@ -14,7 +14,7 @@ macro_rules! hex_id {
         impl $name {
             pub const LEN: usize = $bytes;
 
-            /// Parses hexadecimal digits; `None` if `text` is no such id.
+            /// Parses hexadecimal digits; `None` if `text` is not a valid id.
             pub fn parse(text: &str) -> Option<Self> {
                 hex::decode(text).map(Self)
             }
@@ -67,13 +67,13 @@ hex_id!(SegmentName, 16, "segment name (32 hexadecimal digits)");
 pub struct SnapshotId(pub [u8; 16]);
 hex_id!(SnapshotId, 16, "snapshot id (32 hexadecimal digits)");
 
-/// BLAKE3 of an object's stored bytes (32 bytes). Chains of snapshots are made of these.
+/// BLAKE3 of an object's stored bytes (32 bytes), used to link snapshots into a chain.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ObjectHash(pub [u8; 32]);
 hex_id!(ObjectHash, 32, "object hash (64 hexadecimal digits)");
 
 impl SnapshotId {
-    /// The first eight digits: what people see and type.
+    /// The first eight digits, which is the form that users see and type.
     pub fn short(&self) -> String {
         hex::encode(&self.0[..4])
     }

@@ -9,7 +9,7 @@ pub const BLOCK_TARGET_BYTES: usize = 1 << 20;
 pub const BLOCK_TARGET_MAX_BYTES: usize = 4 << 20;
 /// Compressed size below which the next block may be larger.
 pub const BLOCK_FRAME_TARGET_BYTES: usize = 128 << 10;
-/// The largest plaintext a block may have: one chunk of the largest size past a nearly full block.
+/// Maximum plaintext size of a block, with room for a nearly full block plus the largest chunk.
 pub const BLOCK_MAX_BYTES: usize = 16 << 20;
 /// The largest chunk a reader accepts.
 pub const CHUNK_MAX_BYTES: usize = 8 << 20;
@@ -19,8 +19,8 @@ pub const PACK_TARGET_BYTES: usize = 32 << 20;
 pub const PACK_MAX_BYTES: u64 = 1 << 30;
 pub const PACK_MAX_BLOCKS: usize = 1 << 20;
 pub const PACK_MAX_CHUNKS: usize = 1 << 24;
-/// First hexadecimal digit of the name of every pack of trees, and of no other pack. It lets a store keep
-/// these packs readable at once while it moves packs of contents to an archive class.
+/// The hexadecimal digit that starts the name of every tree pack, and of no data pack. It lets a store keep
+/// tree packs immediately readable while moving data packs to an archive class.
 pub const META_PACK_DIGIT: char = '0';
 
 pub const PACK_DIRECTORY_MAX_BYTES: usize = 640 << 20;
@@ -47,11 +47,11 @@ pub const TREE_DEPTH_MAX: usize = 4096;
 pub const TREE_LINE_MAX_BYTES: usize = 64 << 20;
 /// Largest tree (one directory).
 pub const TREE_MAX_BYTES: u64 = 16 << 30;
-/// Most names that a tree lists of what its directory left out; beyond it, everything else counts as that.
+/// Maximum omitted names listed in a tree. Beyond this, any name not in the tree counts as omitted.
 pub const LEFT_OUT_NAMES_MAX: usize = 1 << 14;
-/// Most chunk ids in an entry itself; with more, they go into a separate chunk list.
+/// Maximum chunk ids inline in an entry; longer lists are stored separately.
 pub const INLINE_CHUNKS_MAX: usize = 1024;
-/// Most holes of an entry; further ones are stored as zeros.
+/// Maximum holes per entry; any further holes are stored as zeros.
 pub const HOLES_MAX: usize = 1 << 16;
 /// Shortest hole worth keeping, in bytes.
 pub const HOLE_MIN_BYTES: u64 = 4096;
@@ -64,25 +64,26 @@ pub const HOST_NAME_MAX_BYTES: usize = 255;
 
 /// Largest `system.json` that is read.
 pub const SYSTEM_STATE_MAX_BYTES: u64 = 256 << 20;
-/// Largest section of `system.json` in a capture, as compact JSON, so that the file can be read again.
+/// Maximum size of one `system.json` section as compact JSON. Keeps the file within the read limit.
 pub const SYSTEM_SECTION_MAX_BYTES: u64 = 8 << 20;
 
 /// Longest line of a run's journal: one event with a program's output.
 pub const JOURNAL_LINE_MAX_BYTES: usize = 4 << 20;
 pub const JOURNAL_MAX_BYTES: u64 = 1 << 30;
 
-/// Most block devices, and most mounts, in a captured state.
+/// Maximum number of block devices, and of mounts, in a captured state.
 pub const SYSTEM_DEVICES_MAX: usize = 4096;
-/// Bytes of one program's output that a capture reads.
+/// Maximum bytes that a capture reads from one program's output.
 pub const SYSTEM_OUTPUT_MAX_BYTES: usize = 16 << 20;
-/// Bytes of one file that a capture reads.
+/// Maximum bytes that a capture reads from one file.
 pub const SYSTEM_FILE_MAX_BYTES: usize = 4 << 20;
-/// Most names in one directory that a capture reads.
+/// Maximum names that a capture reads from one directory.
 pub const SYSTEM_NAMES_MAX: usize = 1 << 16;
-/// Most files and outputs that one collector keeps.
+/// Maximum number of files and outputs that one collector keeps.
 pub const SYSTEM_KEPT_MAX: usize = 4096;
-/// Bytes of files and outputs that one collector keeps.
+/// Maximum total bytes of files and outputs that one collector keeps.
 pub const SYSTEM_KEPT_MAX_BYTES: usize = 256 << 20;
-/// Longest LUKS header that is stored: LUKS 2 has 16 MiB by default, at most 4 MiB and 128 MiB of key slots.
+/// Maximum size of a stored LUKS header. LUKS 2 uses 16 MiB by default, and at most two 4 MiB metadata copies
+/// plus 128 MiB of key slots.
 pub const LUKS_HEADER_MAX_BYTES: usize = 136 << 20;
 pub const SYSTEM_WARNINGS_MAX: usize = 100;

@@ -1,7 +1,7 @@
 //! Parses points in time as people write them, in the time zone of this machine.
 //!
-//! A text stands for the period that it names: a whole day, or a minute (`06:00`). So "the newest snapshot of
-//! 2026-12-01" looks until the end of the day, and "modified since 2026-12-01" from its beginning.
+//! An input denotes a whole period, such as a day or a minute (`06:00`). So "the newest snapshot of
+//! 2026-12-01" searches up to the end of that day, and "modified since 2026-12-01" starts at its beginning.
 
 use chrono::{DateTime, Datelike as _, Days, Local, LocalResult, NaiveDate, NaiveDateTime, NaiveTime};
 use chrono::{TimeDelta, TimeZone as _, Weekday};

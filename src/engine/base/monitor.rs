@@ -16,13 +16,13 @@ pub enum Event<'a> {
     Current(&'a str),
     /// A problem that does not end the run; the result counts it as well.
     Warning(&'a str),
-    /// One of this machine's own directories cannot be used, and why. The run continues, only slower.
+    /// A local directory cannot be used, for the given reason. The run continues, but more slowly.
     Unusable(Local, &'a str),
     /// A remark for `--verbose`.
     Detail(&'a str),
 }
 
-/// A directory for this machine's own files.
+/// One of lifeboat's local directories.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum Local {
     /// For indexes, which can be recreated.
@@ -59,7 +59,7 @@ impl Listener {
         self.0.event(Event::Warning(text));
     }
 
-    /// Reports that one of this machine's own directories cannot be used.
+    /// Reports that the local cache or state directory cannot be used.
     pub fn unusable(&self, directory: Local, why: &str) {
         self.0.event(Event::Unusable(directory, why));
     }

@@ -1,6 +1,6 @@
-//! Topological sorting: puts things into an order in which each comes after those that it needs.
+//! Topological sorting: orders items so that each comes after its dependencies.
 
-/// The positions of `things` in such an order, or the ids of a cycle. Needs that match no id are ignored.
+/// The indices of `things` in dependency order, or the ids of a cycle. Unknown ids are ignored.
 pub fn by_need<'a, T, N: IntoIterator<Item = &'a str>>(
     things: &'a [T],
     id: impl Fn(&'a T) -> &'a str,
@@ -22,7 +22,7 @@ pub fn by_need<'a, T, N: IntoIterator<Item = &'a str>>(
     Ok(ordered)
 }
 
-/// Follows the needs of things that are not done. Each has at least one, so this finds a cycle.
+/// Finds a cycle by following dependencies: every unfinished item has an unfinished dependency.
 fn circle(needs: &[Vec<usize>], done: &[bool]) -> Vec<usize> {
     let mut path = Vec::new();
     let mut next = done.iter().position(|done| !done);

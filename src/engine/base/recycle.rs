@@ -1,8 +1,8 @@
 //! A pool of large buffers.
 //!
-//! The kernel clears the pages of newly allocated memory, and takes them back when it is freed. In a restore
-//! from an object store, that took 30 % of the processor time. So large buffers go to a pool of the whole
-//! process, which also works if one thread fills a buffer and another one frees it.
+//! The kernel zeroes newly allocated pages, and reclaims them when they are freed. In a restore from an
+//! object store, that took 30 % of the CPU time. So large buffers are recycled through a process-wide pool,
+//! which also works when one thread fills a buffer and another frees it.
 
 use std::sync::{Mutex, PoisonError};
 
@@ -10,9 +10,9 @@ use bytes::Bytes;
 
 /// Smaller buffers are left to the allocator, which reuses them itself.
 const BUFFER_MIN_BYTES: usize = 1 << 20;
-/// Most unused bytes in the pool.
+/// Maximum total capacity of the idle buffers in the pool.
 const KEPT_MAX_BYTES: usize = 128 << 20;
-/// Size classes from one power of two to the next, so that buffers of similar sizes replace each other.
+/// Number of size classes per power of two. Rounding up makes similar buffers interchangeable.
 const CLASSES: usize = 4;
 
 static POOL: Pool = Pool(Mutex::new(Vec::new()));
@@ -52,7 +52,7 @@ pub fn take(bytes: usize) -> Vec<u8> {
     if bytes < BUFFER_MIN_BYTES {
         return Vec::with_capacity(bytes);
     }
-    // Memory that is never touched costs nothing.
+    // Rounding up is free, because untouched pages use no memory.
     POOL.take(bytes).unwrap_or_else(|| Vec::with_capacity(class(bytes)))
 }
 
@@ -66,7 +66,7 @@ pub fn give(buffer: Vec<u8>) {
     POOL.give(buffer);
 }
 
-/// `buffer` as shared bytes, which return it to the pool when the last part of them is dropped.
+/// Converts `buffer` to `Bytes`. The buffer returns to the pool when the last slice is dropped.
 pub fn into_bytes(buffer: Vec<u8>) -> Bytes {
     if buffer.capacity() < BUFFER_MIN_BYTES {
         return Bytes::from(buffer);

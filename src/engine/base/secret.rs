@@ -31,7 +31,7 @@ impl fmt::Debug for Secret32 {
     }
 }
 
-/// A secret text: a passphrase or the private half of a key.
+/// A secret string: a passphrase or a private key.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretText(Zeroizing<String>);
 

@@ -1,10 +1,10 @@
-//! Points in time, and the clock, which is always passed in.
+//! Timestamps and the `Clock` trait. The clock is always injected by the caller.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
-/// Seconds and nanoseconds since 1970-01-01T00:00:00Z; `nanos` counts upward even before it.
+/// Seconds and nanoseconds since 1970-01-01T00:00:00Z. `nanos` counts forwards even before 1970.
 ///
 /// Serialised as `[seconds, nanos]`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -17,13 +17,13 @@ pub struct Timestamp {
 }
 
 impl Timestamp {
-    /// The point in time `time` later.
+    /// Adds `time`, in whole seconds.
     pub fn plus(self, time: Duration) -> Self {
         let seconds = i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
         Self { seconds: self.seconds.saturating_add(seconds), ..self }
     }
 
-    /// The point in time `time` earlier.
+    /// Subtracts `time`, in whole seconds.
     pub fn minus(self, time: Duration) -> Self {
         let seconds = i64::try_from(time.as_secs()).unwrap_or(i64::MAX);
         Self { seconds: self.seconds.saturating_sub(seconds), ..self }
@@ -60,7 +60,7 @@ impl From<SystemTime> for Timestamp {
 
 /// A source of time; tests use their own.
 pub trait Clock: Send + Sync {
-    /// The time of day. Nothing relies on it for safety.
+    /// The wall-clock time. Nothing relies on it for safety.
     fn now(&self) -> Timestamp;
     /// Time since a fixed point; monotonic.
     fn elapsed(&self) -> Duration;

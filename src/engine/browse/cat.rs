@@ -16,9 +16,9 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::sqlite::{LOG_HEADER_BYTES, LOGS, is_log};
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
-/// Writes the contents of the file `path` of `snapshot` to `out`, and returns its entry, whose `fault` says
-/// if the snapshot does not have all of it, or has the newest changes of a database in another file.
-/// Everything is verified before it is written; the first unreadable chunk ends it with an error.
+/// Writes the contents of the file `path` in `snapshot` to `out`, and returns its entry. The entry's `fault`
+/// is set if the file was backed up incompletely, or is a database whose latest changes are in a separate
+/// log. Each chunk is verified before it is written, and the first unreadable chunk is an error.
 pub fn cat(
     reading: &Reading<'_>,
     snapshot: &Snapshot,
@@ -38,8 +38,8 @@ pub fn cat(
     Ok(entry)
 }
 
-/// Warns if `entry` is a database of SQLite whose newest changes are in a log beside it, and notes it in its
-/// `fault`.
+/// Warns, and sets `entry.fault`, if `entry` is an SQLite database whose latest changes are in a log beside
+/// it.
 pub fn note_log(
     reading: &Reading<'_>,
     root: &ChunkList,

@@ -1,6 +1,6 @@
 //! Chooses the snapshot for a name, and checks that its tree can be read.
 //!
-//! A record may be intact while its tree is lost. Such a snapshot restores nothing, and is skipped too.
+//! A snapshot's record may be intact while its tree is lost. Such a snapshot is skipped.
 
 use std::collections::HashSet;
 
@@ -15,7 +15,7 @@ use crate::repo::choose::{self, Chosen, Shelf, Unreadable};
 use crate::repo::snapshot::{Snapshot, SnapshotError};
 use crate::repo::tree::EntryKind;
 
-/// Like `repo::choose`, but considers only snapshots whose root can be read, unless an id names one.
+/// Like `repo::choose`, but skips snapshots whose root is unreadable, unless `name` is an id.
 pub fn choose(
     reading: &Reading<'_>,
     name: &SnapshotName,
@@ -44,7 +44,8 @@ pub fn choose(
     }
 }
 
-/// Removes the newest snapshots of jobs until the others can be restored; returns them with the reasons.
+/// Drops unreadable snapshots from `shelf` until each job's newest is readable. Returns the dropped snapshots
+/// with the reasons.
 pub fn leave_unreadable(
     reading: &Reading<'_>,
     shelf: &mut Shelf,
@@ -84,7 +85,7 @@ fn look_at(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<(), BrowseError
             Ok(Some(entry)) if entry.kind == EntryKind::Dir => {
                 reading.tree(path.as_bytes(), &entry.chunks)?;
             }
-            // The snapshot itself says what it lacks.
+            // An absent path is not damage: the snapshot records its own missing sources.
             Ok(_) | Err(BrowseError::NotFound { .. } | BrowseError::NotDirectory { .. }) => {}
             Err(error) => return Err(error),
         }
@@ -92,7 +93,7 @@ fn look_at(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<(), BrowseError
     Ok(())
 }
 
-/// Like `choose`, for writing over this machine's own files: without a host, only the hosts `own` match.
+/// Like `choose`, for overwriting this machine's files: the host filter defaults to `own`.
 pub fn choose_own(
     reading: &Reading<'_>,
     name: &SnapshotName,

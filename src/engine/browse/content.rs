@@ -24,7 +24,6 @@ pub enum BodyError {
 }
 
 impl Body {
-    /// Takes the holes and size of `entry`, and leaves the rest.
     pub fn new(entry: &Entry) -> Self {
         let mut holes = entry.holes.clone().into_iter();
         let hole = holes.next();

@@ -1,8 +1,8 @@
 //! Compares two snapshots, or a snapshot and the live tree.
 //!
 //! Both trees are walked side by side. If a directory has the same tree on both sides, it is skipped without
-//! being read, so the cost depends only on the differences. A file counts as modified if its chunks differ.
-//! A live file counts as modified if its size differs, or if its time differs and then its contents do.
+//! being read, so the cost depends only on the differences. A file counts as modified if its chunks differ. A
+//! live file counts as modified if its size differs, or if both its mtime and its contents differ.
 
 use serde::Serialize;
 
@@ -26,7 +26,7 @@ pub const DIFF_SCHEMA: &str = "lifeboat.diff/1";
 pub enum ChangeKind {
     Added,
     Removed,
-    /// The contents differ, or the target of a link.
+    /// The contents or the link target differ.
     Modified,
     /// Only metadata differs.
     Metadata,
@@ -50,7 +50,7 @@ pub struct Change {
     pub old_bytes: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub new_bytes: Option<u64>,
-    /// Names of the metadata that differ.
+    /// Names of the metadata fields that differ.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub fields: Vec<&'static str>,
 }
@@ -63,9 +63,9 @@ pub struct DiffSummary {
     pub modified: u64,
     pub metadata: u64,
     pub type_changed: u64,
-    /// Bytes of added files, and of modified ones on the second side.
+    /// Bytes of added files, plus the new size of modified files.
     pub added_bytes: u64,
-    /// Bytes of removed files, and of modified ones on the first side.
+    /// Bytes of removed files, plus the old size of modified files.
     pub removed_bytes: u64,
     /// Directories that could not be compared.
     pub unreadable: Unreadable,
@@ -189,7 +189,7 @@ impl<'a, 'r> Diff<'a, 'r> {
         Self { reading, options, see, levels: Vec::new(), summary }
     }
 
-    /// Continues with the directories `old` and `new` at `path`.
+    /// Descends into the directories `old` and `new` at `path`.
     fn push(&mut self, path: Vec<u8>, old: Option<Place>, new: Option<Place>) -> Result<(), BrowseError> {
         // With the same tree on both sides, nothing below can differ.
         if let (Some(Place::Tree(one)), Some(Place::Tree(two))) = (&old, &new)
@@ -359,7 +359,7 @@ impl<'a, 'r> Diff<'a, 'r> {
     }
 }
 
-/// Names of the metadata that differ. Metadata that the live side does not provide are not compared.
+/// Names of the metadata fields that differ, skipping fields that the live side does not provide.
 pub fn metadata_changes(old: &Entry, new: &Entry, is_live: bool) -> Vec<&'static str> {
     // A link's permission bits have no meaning, and differ between systems.
     let mode = old.kind != EntryKind::Symlink && old.mode != new.mode;

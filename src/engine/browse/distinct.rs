@@ -9,7 +9,7 @@ use std::collections::HashMap;
 use crate::base::ids::ChunkId;
 use crate::index::rows::{Location, filter_key};
 
-/// Most ids kept, which take about 100 MB.
+/// Maximum number of ids kept, which takes about 100 MB.
 const KEPT_MAX: usize = 4 << 20;
 
 #[derive(Debug, Default)]
@@ -23,7 +23,7 @@ pub struct Distinct {
 pub struct DistinctTotals {
     pub chunks: u64,
     pub raw_bytes: u64,
-    /// Their share of the stored frames.
+    /// The chunks' share of the compressed frames.
     pub stored_bytes: u64,
     /// True if the numbers come from a sample.
     pub is_estimate: bool,
@@ -34,14 +34,14 @@ impl Distinct {
         Self { kept: HashMap::new(), level: 0, max: KEPT_MAX }
     }
 
-    /// Counts a chunk; repeated ones have no effect.
+    /// Counts a chunk, ignoring duplicates.
     pub fn see(&mut self, id: &ChunkId, place: &Location) {
         let key = filter_key(&id.0);
         if key.trailing_zeros() < self.level {
             return;
         }
         let share = u64::from(place.frame_len) * u64::from(place.len) / u64::from(place.raw_len.max(1));
-        // A chunk lies within its block, so its share is less than the frame.
+        // The cast is safe: a chunk lies within its block, so its share is at most the frame length.
         self.kept.insert(key, (place.len, share as u32));
         while self.kept.len() > self.max {
             self.level += 1;

@@ -1,8 +1,8 @@
 //! Streams a directory as a tar archive, or a file as it is.
 //!
-//! Sparse files are written in full, and sockets are named and left out: tar does not support them. A lost
-//! chunk does not end the archive: once a header has given the length of a file, the contents must follow, so
-//! zeros take the place of lost data, and the report names the file.
+//! Sparse files are written in full. Sockets are skipped with a warning, because tar does not support them. A
+//! lost chunk does not abort the archive: the header has already given the file's length, so lost data is
+//! replaced with zeros and the report names the file.
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry as Slot;
@@ -26,7 +26,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
 pub const DUMP_SCHEMA: &str = "lifeboat.dump/1";
-/// Most damaged files listed by name; all are counted.
+/// Maximum number of damaged files listed by name; all are counted.
 const NAMED_MAX: usize = 1000;
 
 #[derive(Clone, Debug, Serialize)]
@@ -44,12 +44,12 @@ pub struct DumpReport {
     pub damaged: u64,
     /// The first damaged files, with the reasons.
     pub damaged_files: Vec<(String, String)>,
-    /// Directories that are missing, with their contents.
+    /// Directories whose contents could not be read.
     pub unreadable: Unreadable,
 }
 
 impl DumpReport {
-    /// `Damage` if a file's contents are incomplete, `Partial` if they were when they were backed up.
+    /// `Damage` if stored contents were lost; `Partial` if the backup itself was incomplete.
     pub fn failure(&self) -> Option<ErrorKind> {
         match (self.damaged, self.incomplete) {
             (0, 0) => None,
@@ -81,7 +81,7 @@ impl DumpReport {
     }
 }
 
-/// An archive member between the walk and the archive.
+/// An archive member, as passed from the walk to the archive writer.
 struct Member {
     path: Vec<u8>,
     entry: Entry,
@@ -130,7 +130,7 @@ fn feed(
     feeder: &mut Feeder<'_, Member>,
     unreadable: &mut Unreadable,
 ) -> Result<(), BrowseError> {
-    // The first name of each file with several names: memory only grows with those.
+    // The first path seen for each hard-linked file. Other files take no memory here.
     let mut first_names: HashMap<FileIdentity, Vec<u8>> = HashMap::new();
     let heard = |heard: bool| if heard { Ok(()) } else { Err(BrowseError::Interrupted) };
     let see = |path: &[u8], entry: &mut Entry| {
@@ -205,7 +205,7 @@ impl Archive<'_, '_> {
                     }
                 }
             }
-            // Missing rights or an unreachable store are not damage to this file.
+            // A permission error or an unreachable store is not damage to this file, so abort.
             Output::Lost(_, source) => {
                 let path = self.open.as_ref().map_or_else(String::new, |open| show(&open.path));
                 Err(BrowseError::Read { path, source })
@@ -263,7 +263,7 @@ impl Archive<'_, '_> {
 }
 
 impl Open {
-    /// Chunks longer than their file are damage to that file; a failing output ends everything.
+    /// Handles a write result: excess data marks the file as damaged; an output error aborts the dump.
     fn told(&mut self, written: Result<(), BodyError>) -> Result<(), BrowseError> {
         match written {
             Ok(()) => Ok(()),

@@ -1,4 +1,4 @@
-//! Errors of reading a snapshot.
+//! Errors from reading a snapshot.
 
 use std::io;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ pub enum BrowseError {
     NotFound {
         /// The requested path, with links resolved.
         path: String,
-        /// Follows the path in the message, and suggests existing paths.
+        /// Suggestions of existing paths, appended to the message.
         instead: String,
     },
     #[error("{path} is a {kind}, not a file")]
@@ -34,16 +34,16 @@ pub enum BrowseError {
     #[error("{path} should have {expected} bytes, but its chunks hold {actual}")]
     Length {
         path: String,
-        /// The length in its entry.
+        /// The length recorded in the file's entry.
         expected: u64,
-        /// The length of its chunks; one more than expected stands for any larger number.
+        /// The total length of the chunks; any excess is reported as `expected + 1`.
         actual: u64,
     },
     #[error("{path} is nested too deeply")]
     TooDeep { path: String },
     #[error("{pattern:?} is not a valid pattern")]
     Pattern {
-        /// As the user wrote it.
+        /// The pattern as the user wrote it.
         pattern: String,
         source: globset::Error,
     },

@@ -1,7 +1,7 @@
 //! Finds entries by name, path, kind, age and size, in one snapshot or many.
 //!
-//! A tree without matches is remembered, and not read again in other snapshots: with name patterns wherever
-//! it occurs, with path patterns only at the same path.
+//! Trees without matches are remembered and skipped in other snapshots. With name patterns, such a tree is
+//! skipped wherever it occurs; with path patterns, only at the same path.
 
 use std::collections::HashSet;
 use std::ffi::OsStr;
@@ -23,24 +23,24 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind};
 
 pub const FIND_SCHEMA: &str = "lifeboat.find/1";
-/// Most trees without matches that are remembered (16 bytes each).
+/// Maximum number of trees remembered as having no matches (16 bytes each).
 const BARREN_MAX: usize = 2 << 20;
 
-/// The conditions of a search. All given ones must hold, but only one of the patterns.
+/// Search criteria. An entry must meet every given condition, and match any one of the patterns.
 #[derive(Clone, Debug, Default)]
 pub struct FindOptions {
-    /// Globs: with a `/` they match the whole path, otherwise the name. Any name matches if empty.
+    /// Globs that match the whole path if they contain `/`, otherwise the name. An empty list matches all.
     pub patterns: Vec<String>,
     pub ignore_case: bool,
     /// Any kind if empty.
     pub kinds: Vec<EntryKind>,
     pub newer: Option<Timestamp>,
     pub older: Option<Timestamp>,
-    /// Only files with more bytes.
+    /// Only files larger than this many bytes.
     pub larger: Option<u64>,
-    /// Only files with fewer bytes.
+    /// Only files smaller than this many bytes.
     pub smaller: Option<u64>,
-    /// The directory to search; the root for everywhere.
+    /// The directory to search; defaults to the root.
     pub below: SnapPath,
 }
 
@@ -52,7 +52,7 @@ pub struct FindReport {
     pub without_path: u64,
     pub entries: u64,
     pub found: u64,
-    /// If nothing was found: paths with names similar to a pattern without wildcards.
+    /// If nothing was found, paths whose names resemble one of the literal patterns.
     pub near: Vec<String>,
     /// Directories that could not be searched.
     pub unreadable: Unreadable,
@@ -152,7 +152,7 @@ pub fn find(
     if let Some(newest) = snapshots.last()
         && search.report.without_path == search.report.snapshots
     {
-        // Fails, and suggests similar paths.
+        // No snapshot has the path. Look it up again to get an error that suggests similar paths.
         look_up(reading, &root_of(newest)?, &options.below)?;
     }
     if search.report.found == 0 {
@@ -167,7 +167,7 @@ struct Search<'a> {
     snapshot: String,
     barren: HashSet<[u8; 16]>,
     path_depends: bool,
-    /// For each directory on the way, the number of matches when it was entered.
+    /// For each open directory, the match count when it was entered.
     open: Vec<u64>,
     near: Near,
     report: FindReport,

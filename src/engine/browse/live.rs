@@ -22,7 +22,7 @@ use crate::sys::meta::xattrs;
 /// One side of a comparison: a directory of a snapshot, or of the live tree.
 #[derive(Clone)]
 pub enum Place {
-    /// In a snapshot, by its tree.
+    /// A directory in a snapshot, identified by its tree.
     Tree(ChunkList),
     Live(DirHandle),
 }
@@ -48,11 +48,12 @@ impl Place {
     }
 }
 
-/// The entries of a live directory, sorted by name, without chunks; reports and leaves out unreadable ones.
+/// A live directory's entries, sorted by name and without chunks. Unreadable entries are skipped with a
+/// warning.
 pub fn children(dir: &DirHandle, reading: &Reading<'_>) -> Vec<Entry> {
     let listing = match scan(dir) {
         Ok(listing) => listing,
-        // It vanished or cannot be read: reported, and treated as empty.
+        // The directory vanished or is unreadable: warn, and treat it as empty.
         Err(error) => {
             warn(reading, &error);
             return Vec::new();
@@ -64,7 +65,7 @@ pub fn children(dir: &DirHandle, reading: &Reading<'_>) -> Vec<Entry> {
     listing.entries.into_iter().map(|listed| entry_of(dir, reading, listed)).collect()
 }
 
-/// True if the file `name` in `dir` has the contents of `old` at `path`; both have the same length.
+/// True if the live file `name` in `dir` has the same contents as the snapshot entry `old` at `path`.
 pub fn has_contents_of(
     dir: &DirHandle,
     reading: &Reading<'_>,
@@ -87,7 +88,7 @@ pub fn has_contents_of(
         buffer.resize((place.len as usize).min(limits::CHUNK_MAX_BYTES), 0);
         is_same = live.read_content(&mut buffer).map_err(fail)?
             && reading.repository.verify(ChunkKind::Data, &id, &buffer);
-        // The first difference is enough.
+        // Stop at the first difference; `Interrupted` only serves to break out of the loop.
         if is_same { Ok(()) } else { Err(BrowseError::Interrupted) }
     });
     match compared {
@@ -97,7 +98,7 @@ pub fn has_contents_of(
     }
 }
 
-/// Reports what the system refuses; the comparison goes on.
+/// Reports a system error as a warning, so that the comparison can continue.
 pub fn warn(reading: &Reading<'_>, error: &SysError) {
     reading.monitor.event(Event::Warning(&format!("{error}: {}", error.source)));
 }
@@ -120,7 +121,7 @@ fn entry_of(dir: &DirHandle, reading: &Reading<'_>, Listed { name, stat }: Liste
     entry
 }
 
-/// A live file, read with the layout of the snapshot's file: content with holes between.
+/// A live file, read according to the hole layout of the snapshot's file.
 struct LiveFile {
     file: File,
     holes: std::vec::IntoIter<(u64, u64)>,
@@ -129,7 +130,7 @@ struct LiveFile {
 }
 
 impl LiveFile {
-    /// Fills `buffer` with the next content; false at the end, or at data where the snapshot has a hole.
+    /// Fills `buffer`, skipping holes. Returns false at end of file, or if an expected hole holds data.
     fn read_content(&mut self, buffer: &mut [u8]) -> std::io::Result<bool> {
         let mut filled = 0;
         while filled < buffer.len() {

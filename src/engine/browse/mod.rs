@@ -1,8 +1,8 @@
 //! Floor 6: browsing: reads a snapshot without restoring it.
 //!
-//! Listing, searching, comparing and counting only read trees, which a maintainer may; only `cat` and `dump`
-//! read the contents of files. Nothing here writes to a repository or the file system, or decides how
-//! results look: they are serialisable values, or calls of the caller's functions.
+//! Listing, searching, comparing and counting read only trees, so the maintainer role is enough; only `cat`
+//! and `dump` read file contents. Nothing here writes to a repository or the file system, or formats output:
+//! results are returned as serialisable values or passed to callbacks.
 
 pub mod cat;
 pub mod choosing;

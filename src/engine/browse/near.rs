@@ -3,10 +3,10 @@
 use crate::repo::lookup::show;
 use crate::text::similar::{SIMILARITY_MIN, plain, similarity};
 
-/// Most paths suggested.
+/// Maximum number of paths suggested.
 const OFFERED_MAX: usize = 3;
 
-/// Collects paths whose names are similar to a searched one.
+/// Collects paths whose names resemble a search pattern.
 #[derive(Debug, Default)]
 pub struct Near {
     typed: Vec<String>,
@@ -14,7 +14,7 @@ pub struct Near {
 }
 
 impl Near {
-    /// Compares with the patterns that have no wildcard; for a path, with its last name.
+    /// Uses only the patterns without wildcards, and only the last component of each.
     pub fn new(patterns: &[String]) -> Self {
         let literal = patterns.iter().filter(|pattern| !pattern.contains(['*', '?', '[', '{']));
         let name = |pattern: &String| plain(pattern.rsplit('/').next().unwrap_or(pattern).as_bytes());

@@ -1,11 +1,11 @@
-//! Paths inside a snapshot: absolute, any bytes, and escaped for display.
+//! Paths inside a snapshot. They are absolute, need not be UTF-8, and are escaped for display.
 
 use std::fmt;
 
 use crate::browse::error::BrowseError;
 use crate::repo::lookup::show;
 
-/// A path in a snapshot: the names from the root down. The root itself has none.
+/// A path in a snapshot, as its components from the root down. The root is the empty list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct SnapPath(Vec<Vec<u8>>);
 

@@ -1,7 +1,7 @@
 //! Provides the contents of one file as a reader, for the standard input of a program.
 //!
-//! A separate thread reads and verifies. If data is missing, the reader gets an error and never just an end:
-//! a program that takes half a dump for a complete one would be worse than a failure.
+//! A separate thread reads and verifies. If data is missing, the reader gets an error, never a plain end of
+//! file, so that a program cannot mistake half a dump for a complete one.
 
 use std::io::{self, Read, Write};
 use std::thread;
@@ -14,7 +14,7 @@ use crate::browse::path::SnapPath;
 use crate::browse::reading::Reading;
 use crate::repo::snapshot::Snapshot;
 
-/// Most pieces waiting to be read.
+/// Maximum number of pieces buffered for the reader.
 const PIECES_AHEAD: usize = 8;
 
 /// Calls `body` with the contents of the file `path` of `snapshot`.
@@ -36,7 +36,7 @@ pub fn with_contents<T>(
             }
         });
         let mut contents = Contents { receiver, piece: Vec::new(), at: 0, ended: false };
-        // Dropped, with its channel, before waiting for the thread, which then ends.
+        // `contents` is dropped before the thread is joined: closing the channel makes the thread exit.
         let answer = body(&mut contents);
         drop(contents);
         answer

@@ -30,7 +30,7 @@ impl Reading<'_> {
         self.repository.read_tree(list).map_err(|source| at(path, source))
     }
 
-    /// Passes on the ids of `list` in order; an indirect list is read one chunk at a time.
+    /// Calls `take` for each id in `list`, in order. An indirect list is read one chunk at a time.
     pub fn each_id(
         &self,
         path: &[u8],

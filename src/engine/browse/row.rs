@@ -12,7 +12,7 @@ pub const ROW_SCHEMA: &str = "lifeboat.entry/1";
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Row {
     pub schema: &'static str,
-    /// The snapshot's id, if there are several.
+    /// The snapshot's id, if the output can cover several snapshots.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub snapshot: Option<String>,
     /// The path from the root, for display: invalid UTF-8 is replaced.
@@ -38,7 +38,7 @@ pub struct Row {
     pub target: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub device: Option<(u32, u32)>,
-    /// Why the contents are incomplete, if they are.
+    /// The reason, if the contents are incomplete.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
 }

@@ -17,33 +17,33 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind};
 
 pub const STATS_SCHEMA: &str = "lifeboat.stats/1";
-/// Most trees whose totals are remembered.
+/// Maximum number of trees whose totals are cached.
 const TREES_MAX: usize = 1 << 20;
 
 #[derive(Clone, Debug, Serialize)]
 pub struct Stats {
     pub schema: &'static str,
     pub snapshots: u64,
-    /// Regular files; hard links count once.
+    /// Regular files; each hard link counts separately.
     pub files: u64,
     pub dirs: u64,
     /// Links, pipes, sockets and devices.
     pub specials: u64,
-    /// Bytes of all files, including holes; every name of a hard link counts.
+    /// Bytes of all files, including holes; each hard link counts separately.
     pub logical_bytes: u64,
-    /// Bytes of their contents, without holes.
+    /// Bytes of all files, excluding holes.
     pub content_bytes: u64,
-    /// Distinct chunks of contents.
+    /// Distinct data chunks.
     pub chunks: u64,
     /// Bytes of distinct chunks, before compression.
     pub unique_bytes: u64,
-    /// Their share of the stored blocks.
+    /// The distinct chunks' share of the compressed blocks, in bytes.
     pub stored_bytes: u64,
     /// `content_bytes / unique_bytes`; 1 if there is no content.
     pub dedup_ratio: f64,
     /// `unique_bytes / stored_bytes`; 1 if there is no content.
     pub compression_ratio: f64,
-    /// True if the numbers about distinct chunks come from a sample (beyond four million).
+    /// True if the figures for distinct chunks are sampled, which happens above four million chunks.
     pub is_estimate: bool,
     /// Chunks that are not in the index; run `check` if there are any.
     pub missing_chunks: u64,

@@ -1,9 +1,9 @@
 //! Reads chunks ahead, in parallel, and returns them in order. Each block is fetched and decoded once.
 //!
 //! A feeder turns a sequence of marks and chunk ids into batches of a few MiB of blocks. Workers fetch,
-//! decrypt, decompress and verify, and the consumer receives everything in order. A block that a later batch
-//! needs again is shared while it is in a window; only the batch that met it first decodes it. Memory is
-//! bounded by the window and the current batches, however much is read.
+//! decrypt, decompress and verify, and the consumer receives everything in order. The first batch to need a
+//! block decodes it, and later batches share it while it remains in a sliding window. Memory is bounded by
+//! the window and the current batches, however much is read.
 
 use std::collections::{HashMap, VecDeque};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,13 +21,13 @@ use crate::index::rows::Location;
 use crate::pack::reader::PackError;
 use crate::repo::read::{IndexedRepository, ReadError};
 
-/// Plaintext of new blocks in one batch.
+/// Target plaintext bytes of new blocks per batch.
 const BATCH_BYTES: u64 = 4 << 20;
-/// Most marks and chunks in one batch.
+/// Maximum marks and chunks per batch.
 const BATCH_ITEMS: usize = 4096;
-/// Plaintext of blocks kept for later batches.
+/// Maximum plaintext bytes of blocks kept for later batches.
 const WINDOW_BYTES: u64 = 32 << 20;
-/// Largest request.
+/// Maximum size of a request that combines adjacent blocks.
 const FETCH_MAX_BYTES: u64 = 8 << 20;
 
 /// An item of the output, in the order of the input.
@@ -56,7 +56,7 @@ enum Slot<T> {
 
 struct Batch<T> {
     slots: Vec<Slot<T>>,
-    /// Cells that this batch met first and must fill.
+    /// Cells that this batch was the first to need, and must fill.
     owned: Vec<Arc<Cell>>,
     bytes: u64,
 }
@@ -128,12 +128,13 @@ impl<T> Feeder<'_, T> {
         let empty = Batch { slots: Vec::new(), owned: Vec::new(), bytes: 0 };
         let batch = std::mem::replace(&mut self.batch, empty);
         let (reply, answer) = bounded(1);
-        // In this order: the bounded queue of answers holds the feeder back.
+        // Queue the reply before the job, because the bounded reply queue provides the back-pressure.
         self.replies.send(answer).is_ok() && self.jobs.send(Job { batch, reply }).is_ok()
     }
 }
 
-/// Runs `feed` beside the workers, and passes everything to `consume`, in order; its errors come first.
+/// Runs `feed` alongside the workers, and passes the output to `consume` in order. If both fail, the error
+/// from `consume` is returned.
 pub fn run<T: Send>(
     reading: &Reading<'_>,
     feed: impl FnOnce(&mut Feeder<'_, T>) -> Result<(), BrowseError> + Send,
@@ -183,7 +184,7 @@ fn drain<T>(
 ) -> Result<(), BrowseError> {
     for answer in answers {
         reading.check()?;
-        // A worker that panics drops its end; the panic reappears when the scope ends.
+        // A panicking worker drops its sender; the panic is propagated when the scope ends.
         let Ok(outputs) = answer.recv() else { break };
         outputs.into_iter().try_for_each(&mut *consume)?;
     }
@@ -204,7 +205,7 @@ fn work_off<T>(repository: &IndexedRepository, work: &Receiver<Job<T>>, cancelle
     }
 }
 
-/// Gives every waiting thread an answer, even if the cell's owner was cancelled or panicked.
+/// Fills unset cells on drop, so that no thread waits for ever on a cancelled or panicked owner.
 struct FillOnDrop<'a>(&'a [Arc<Cell>]);
 
 impl Drop for FillOnDrop<'_> {
@@ -234,7 +235,7 @@ fn output<T>(repository: &IndexedRepository, slot: Slot<T>) -> Output<T> {
         }
         Err(error) => Arc::clone(error),
     };
-    // Another pack may have it as well.
+    // Another pack may hold a copy of the chunk.
     match repository.read_chunk(ChunkKind::Data, &id) {
         Ok(chunk) if error.kind() == ErrorKind::Damage => Output::Chunk(chunk),
         _ => Output::Lost(Some(place.len), error),
@@ -256,7 +257,7 @@ fn fill(repository: &IndexedRepository, cells: &[Arc<Cell>], decompressor: &mut 
         if let Err(error) = fill_run(repository, run, decompressor) {
             match run {
                 [cell] => drop(cell.block.set(Err(Arc::new(error)))),
-                // A damaged part must not affect its neighbours.
+                // Retry block by block, so that one damaged block does not fail its neighbours.
                 run => run.iter().for_each(|cell| fill_alone(repository, cell, decompressor)),
             }
         }

@@ -1,8 +1,9 @@
 //! Headers of tar members: ustar, with pax records (POSIX.1-2001) for values that do not fit.
 //!
 //! Records are only written when needed, so that every tar program can read a small archive. Extended
-//! attributes use `SCHILY.xattr.*`, which GNU tar, bsdtar and Python support, and ACLs `SCHILY.acl.*`, as GNU
-//! tar writes them. The mode is the one without the ACL, so that unpacking without ACLs opens nothing.
+//! attributes use `SCHILY.xattr.*`, which GNU tar, bsdtar and Python support. ACLs use `SCHILY.acl.*`, as in
+//! GNU tar. The mode is written as it would be without the ACL, so that unpacking without ACL support grants
+//! no extra access.
 
 use tar::{EntryType, Header};
 
@@ -90,7 +91,7 @@ fn set_bytes(header: &mut Header, at: usize, room: usize, value: &[u8], key: &st
     // The truncated name is for programs without pax support; others use the record.
     let shown = &value[..value.len().min(room)];
     field[..shown.len()].copy_from_slice(shown);
-    // Names in UTF-8 but not ASCII get a record too, for programs that would guess the charset.
+    // Non-ASCII UTF-8 names get a record too, so that programs need not guess the charset.
     if !fits || (!value.is_ascii() && std::str::from_utf8(value).is_ok()) {
         record(key, value, records);
     }
@@ -119,7 +120,7 @@ fn set_times(header: &mut Header, entry: &Entry, records: &mut Vec<u8>) {
 fn decimal(time: Timestamp) -> String {
     let (sign, seconds, nanos) = match (time.seconds, time.nanos) {
         (seconds, 0) if seconds < 0 => ("-", seconds.unsigned_abs(), 0),
-        // `nanos` counts upwards: -2 s and 0.9e9 ns are -1.1 s.
+        // `nanos` counts forwards: -2 s plus 0.9e9 ns is -1.1 s.
         (seconds, nanos) if seconds < 0 => ("-", seconds.unsigned_abs() - 1, 1_000_000_000 - nanos),
         (seconds, nanos) => ("", seconds.unsigned_abs(), nanos),
     };

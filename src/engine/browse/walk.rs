@@ -1,4 +1,4 @@
-//! Walks a snapshot's tree depth-first, by name. Its own stack survives trees with thousands of levels.
+//! Walks a snapshot's tree depth-first in name order. An explicit stack avoids overflow on very deep trees.
 
 use serde::Serialize;
 
@@ -13,7 +13,7 @@ use crate::repo::tree::{ChunkList, Entry, EntryKind};
 /// How the walk continues after an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
-    /// Continue; descend if it is a directory.
+    /// Continue, descending if the entry is a directory.
     Into,
     /// Continue without descending.
     Over,
@@ -21,7 +21,8 @@ pub enum Step {
 
 /// Receives the entries of a walk. Paths start with `/`.
 pub trait Visitor {
-    /// Called for each entry, parents first. It may take a file's fields, but not a directory's chunks.
+    /// Called for each entry, parents first. May move fields out of a file's entry, but must leave a
+    /// directory's chunks in place.
     fn entry(&mut self, path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError>;
 
     /// Called after everything readable below `directory`.
@@ -39,11 +40,10 @@ impl<F: FnMut(&[u8], &mut Entry) -> Result<Step, BrowseError>> Visitor for F {
     }
 }
 
-/// Passes a walk to a function, and records unreadable directories without stopping.
+/// A visitor that calls a closure, and records unreadable directories without stopping.
 pub struct Tolerant<'a, F> {
     /// Called for each entry.
     pub see: F,
-    /// Collects unreadable directories.
     pub unreadable: &'a mut Unreadable,
 }
 
@@ -76,7 +76,7 @@ impl Unreadable {
         self.reasons.truncate(Self::REASONS_MAX);
     }
 
-    /// Counts a directory; `snapshot` is the beginning of its snapshot's id, if there are several.
+    /// Records an unreadable directory. Pass the `snapshot` id when walking several snapshots.
     pub fn add(&mut self, snapshot: Option<&str>, error: &BrowseError) {
         self.count += 1;
         if self.reasons.len() < Self::REASONS_MAX {

@@ -13,7 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::limits;
 use crate::base::secret::Secret32;
 
-/// The one algorithm of format version 1, as `config` names it.
+/// The name in `config` of the only algorithm in format version 1.
 pub const ALGORITHM: &str = "mincdc-hash4";
 
 /// Chunking parameters in `config`: fixed for the life of a repository.
@@ -21,7 +21,7 @@ pub const ALGORITHM: &str = "mincdc-hash4";
 pub struct ChunkerParams {
     /// Always [`ALGORITHM`].
     pub algorithm: String,
-    /// Shortest chunk, in bytes, except for the last of a file.
+    /// Minimum chunk size in bytes; a file's last chunk may be shorter.
     pub min_bytes: u64,
     pub max_bytes: u64,
 }
@@ -32,16 +32,15 @@ impl Default for ChunkerParams {
     }
 }
 
-/// Default shortest chunk: see benches/README.md for the measurement behind the mean of 128 KiB.
+/// Default minimum chunk size. See benches/README.md for the measurement behind the 128 KiB mean.
 pub const DEFAULT_MIN_BYTES: u64 = 64 << 10;
 pub const DEFAULT_MAX_BYTES: u64 = 192 << 10;
 
-/// Parameters that no reader accepts.
+/// Invalid chunking parameters.
 #[derive(Debug, thiserror::Error)]
 #[error("unusable chunker parameters: {0}")]
 pub struct ChunkerError(&'static str);
 
-/// Cuts data into chunks.
 #[derive(Clone, Debug)]
 pub struct Chunker {
     cdc: MinCdcHash4,
@@ -70,7 +69,7 @@ impl Chunker {
         })
     }
 
-    /// Longest chunk in bytes: pass at least as much to [`Chunker::first_len`].
+    /// Maximum chunk size in bytes. Pass at least this much data to [`Chunker::first_len`].
     pub fn max_bytes(&self) -> usize {
         self.max_bytes
     }

@@ -4,10 +4,10 @@
 //! small samples detect incompressible data, which is then stored in raw zstd blocks; that costs a fraction
 //! of a real attempt and is still a standard frame.
 //!
-//! The search for matches is skipped where it gains nothing, as in hexadecimal digits or base64. If a block
-//! became no smaller than the frequencies of its bytes allow, samples of the next one decide whether to
-//! search it. Every eighth block is searched in any case, because samples do not show repetitions that are
-//! far apart, and levels above the default always search.
+//! The search for matches is skipped where it gains nothing, as with hexadecimal or base64 text. If a block
+//! compressed no better than entropy coding alone would, the next block is sampled to decide whether to
+//! search it. Every eighth block is searched regardless, because samples do not reveal long-range repeats.
+//! Levels above the default always search.
 
 use std::io;
 
@@ -18,25 +18,24 @@ use crate::base::limits;
 
 /// The default compression level; similar to that of comparable programs.
 pub const DEFAULT_LEVEL: i32 = 3;
-/// A negative level hardly searches; incompressible data is stored in raw blocks.
+/// Level for incompressible data: zstd barely searches at this level, and emits raw blocks.
 const STORE_LEVEL: i32 = -50;
 /// Bytes of one sample of the incompressibility test.
 const SAMPLE_BYTES: usize = 4 << 10;
-/// Samples taken, evenly spread. Blocks shorter than all of them together are simply compressed.
+/// Number of evenly spaced samples. Blocks under twice their total size are not sampled.
 const SAMPLES: usize = 6;
-/// A block is stored uncompressed if its samples keep at least this share of their length, in 1/256.
+/// A block is stored raw if its samples compress to at least this many 256ths of their size.
 const INCOMPRESSIBLE_SHARE: usize = 252;
 
 /// A frame that cannot be created or read.
 #[derive(Debug, thiserror::Error)]
 pub enum CompressError {
-    /// zstd refused to compress.
     #[error("zstd cannot compress")]
     Compress(#[source] io::Error),
     /// The frame is damaged, or asks for a larger window than is allowed.
     #[error("a zstd frame is damaged or out of bounds")]
     Decompress(#[source] io::Error),
-    /// The frame's length differs from the one in its directory.
+    /// The decompressed length differs from the length in the pack's directory.
     #[error("a zstd frame holds {actual} bytes and should hold {expected}")]
     Length {
         /// Length according to the pack's directory.
@@ -55,9 +54,9 @@ pub enum CompressError {
 /// Level for data in which searching for matches gains nothing, such as hexadecimal digits or base64: its
 /// entropy coding is as good as that of higher levels, whose longer search only costs time.
 const NO_MATCHES_LEVEL: i32 = 1;
-/// A block counts as such data if its frame has this percentage of what byte frequencies alone allow.
+/// The search counts as useless if the frame is at least this percentage of the entropy-coded size.
 const NO_MATCHES_PERCENT: f64 = 94.0;
-/// Blocks in a row compressed without a search. The next one gets it, to find distant repetitions.
+/// Maximum consecutive blocks without a search. The next is searched, to catch long-range repeats.
 const NO_MATCHES_RUN: u32 = 7;
 
 /// Compresses blocks; each thread has its own.
@@ -68,7 +67,7 @@ pub struct Compressor {
     sample: Vec<u8>,
     scratch: Vec<u8>,
     gives_up: bool,
-    /// The search for matches gained nothing in the last block, so samples of the next one are checked first.
+    /// Searching gained nothing in the last block, so test samples before searching the next.
     in_vain: bool,
     /// Blocks in a row that were compressed without a search.
     run: u32,
@@ -76,16 +75,16 @@ pub struct Compressor {
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Way {
-    /// At the requested level; with the size that byte frequencies alone allow, if it is known.
+    /// Use the requested level. Holds the estimated entropy-coded size, if known.
     Level(Option<f64>),
-    /// [`NO_MATCHES_LEVEL`].
+    /// Use [`NO_MATCHES_LEVEL`].
     NoMatches,
-    /// In raw blocks.
+    /// Store in raw blocks.
     Store,
 }
 
 impl Compressor {
-    /// A compressor of `level` (1 to 22, as zstd counts; 0 stands for the default).
+    /// Creates a compressor for the zstd `level`; 0 selects the default.
     pub fn new(level: i32) -> Result<Self, CompressError> {
         let level = if level == 0 { DEFAULT_LEVEL } else { level };
         // A higher level was requested deliberately, so it always searches.
@@ -122,7 +121,7 @@ impl Compressor {
             context.compress_to_buffer(block, &mut out[start..]).map_err(CompressError::Compress)?;
         match way {
             Way::Level(Some(entropy)) => {
-                // If only a few byte values occur in long runs, frequencies say nothing.
+                // The estimate is meaningless at very low entropy, as with long runs of a few byte values.
                 let tells = entropy * 16.0 >= block.len() as f64;
                 self.in_vain = tells && written as f64 * 100.0 >= entropy * NO_MATCHES_PERCENT;
                 self.run = 0;
@@ -146,7 +145,7 @@ impl Compressor {
         }
         let counts = counts(&self.sample);
         if !entropy_is_low(&counts, self.sample.len()) {
-            // Evenly distributed bytes may still repeat, so the samples are really compressed.
+            // Evenly distributed bytes may still repeat, so compress the samples to find out.
             let written = compressed_len(&mut self.context, &self.sample, &mut self.scratch)?;
             let is_incompressible = written * 256 >= self.sample.len() * INCOMPRESSIBLE_SHARE;
             return Ok(if is_incompressible { Way::Store } else { Way::Level(None) });
@@ -180,7 +179,7 @@ fn counts(sample: &[u8]) -> [u32; 256] {
     counts
 }
 
-/// Whether the bytes' frequencies alone promise compression (well below 8 bits per byte).
+/// Whether entropy coding alone would compress the data (well below 8 bits per byte).
 fn entropy_is_low(counts: &[u32; 256], len: usize) -> bool {
     // Sum of squared frequencies: 1/256 for an even distribution; collision entropy below 7.5 bits is low.
     let squares: u64 = counts.iter().map(|count| u64::from(*count) * u64::from(*count)).sum();
@@ -214,7 +213,7 @@ impl Decompressor {
         Ok(block)
     }
 
-    /// Decompresses a damaged frame as far as possible; the rest of the `expected` bytes is anything.
+    /// Decompresses a damaged frame as far as possible; the rest of the `expected` bytes are unspecified.
     pub fn decompress_damaged(&mut self, frame: &[u8], expected: usize) -> Result<Vec<u8>, CompressError> {
         let mut block = Vec::new();
         match self.decompress_into(frame, expected, &mut block) {
@@ -257,7 +256,7 @@ pub fn decompress_stream(stream: &[u8], max_bytes: usize) -> Result<Vec<u8>, Com
     Ok(plain)
 }
 
-/// One frame of `plain` at `level`, whatever its size: for records rather than blocks.
+/// Compresses `plain` into one frame, with no size limit. For records rather than blocks.
 pub fn compress_record(plain: &[u8], level: i32) -> Result<Vec<u8>, CompressError> {
     bulk::compress(plain, level).map_err(CompressError::Compress)
 }

@@ -1,17 +1,17 @@
 //! Keys derived from the dedup secret, and randomness from the operating system.
 //!
-//! One BLAKE3 `derive_key` context string for each use, as the BLAKE3 paper asks (section 6.2: hardcoded,
-//! globally unique, application-specific), so that no key can be used in place of another.
+//! Each use has its own BLAKE3 `derive_key` context string, as the BLAKE3 paper requires (section 6.2:
+//! hardcoded, globally unique, application-specific), so that no key can be used in place of another.
 
 use ring::rand::{SecureRandom, SystemRandom};
 
 use crate::base::ids::ChunkKind;
 use crate::base::secret::Secret32;
 
-/// The key of the keyed BLAKE3 that names chunks of this kind.
+/// The BLAKE3 key for computing the ids of chunks of this kind.
 ///
-/// Data and meta have keys of their own: equal bytes in both must not share a name, because they are
-/// encrypted for different recipients.
+/// Data and meta use separate keys. They are encrypted for different recipients, so identical bytes must not
+/// get the same id in both.
 pub fn chunk_key(dedup: &Secret32, kind: ChunkKind) -> Secret32 {
     let context = match kind {
         ChunkKind::Data => "lifeboat v1 chunk id data",
@@ -38,7 +38,6 @@ pub fn random_bytes<const N: usize>() -> [u8; N] {
     bytes
 }
 
-/// A fresh random secret.
 pub fn random_secret() -> Secret32 {
     use zeroize::Zeroize;
     let mut bytes = random_bytes::<32>();

@@ -1,8 +1,8 @@
-//! Errors of keys, signatures and sealed objects. They never quote a secret.
+//! Errors from keys, signatures and sealed objects. They never quote a secret.
 
 use crate::base::error_kind::ErrorKind;
 
-/// A failure of `crypto`. The caller knows the object's name, and adds it.
+/// A cryptographic error. The caller adds the name of the object.
 #[derive(Debug, thiserror::Error)]
 pub enum CryptoError {
     /// The bytes do not begin with a valid age header.
@@ -14,10 +14,10 @@ pub enum CryptoError {
     /// There was no identity to try.
     #[error("no identity was given to open it with")]
     NoIdentity,
-    /// A piece of the payload is not authentic.
+    /// A piece of the payload failed authentication.
     #[error("piece {piece} of the sealed payload is damaged")]
     Piece {
-        /// Which piece, from 0.
+        /// The zero-based index of the piece.
         piece: u64,
     },
     /// No encrypted object can have this length.
@@ -31,7 +31,7 @@ pub enum CryptoError {
     Range {
         /// First requested byte.
         start: u64,
-        /// The byte after the last requested one.
+        /// End of the requested range (exclusive).
         end: u64,
         /// Length of the plaintext in bytes.
         plaintext_len: u64,
@@ -39,18 +39,18 @@ pub enum CryptoError {
     /// The store returned more or fewer bytes than requested.
     #[error("{actual} bytes were read where the pieces have {expected}")]
     PieceBytes {
-        /// Bytes that the pieces have.
+        /// Total length of the requested pieces.
         expected: u64,
         /// Bytes returned.
         actual: u64,
     },
-    /// A signature does not belong to this key, context and message.
+    /// A signature is not valid for this key, context and message.
     #[error("the signature does not match")]
     Signature,
-    /// A text is not a valid recipient.
+    /// A string is not a valid recipient.
     #[error("\"{text}\" is not a recipient: {reason}")]
     Recipient {
-        /// The text, which is public.
+        /// The input, which is not secret.
         text: String,
         /// The expected form.
         reason: String,
@@ -59,10 +59,10 @@ pub enum CryptoError {
     #[error("{name} has no usable identity: {reason}")]
     Identity {
         name: String,
-        /// Why not; never quotes the file.
+        /// Never quotes the file's contents.
         reason: String,
     },
-    /// The passphrase of an identity file or ssh key is wrong, or nobody was there to enter it.
+    /// The passphrase of an identity file or ssh key is wrong, or could not be prompted for.
     #[error("{name} is protected by a passphrase, and {reason}")]
     Locked {
         /// Name of the file or key.
@@ -70,7 +70,6 @@ pub enum CryptoError {
         /// Why the passphrase cannot be used.
         reason: &'static str,
     },
-    /// An empty passphrase protects nothing.
     #[error("an empty passphrase protects nothing; give one that is not empty")]
     EmptyPassphrase,
     /// The work factor is not within the accepted range.
@@ -78,16 +77,16 @@ pub enum CryptoError {
     WorkFactor {
         /// Base-2 logarithm of scrypt's N.
         work_factor: u8,
-        /// The largest accepted one.
+        /// The largest accepted work factor.
         max: u8,
     },
     /// A plugin failed or is not installed.
     #[error("age plugin: {message}")]
     Plugin {
-        /// The plugin's message, or age's about it.
+        /// The message from the plugin or from age.
         message: String,
     },
-    /// Any other error of age.
+    /// Any other error from age.
     #[error("age: {message}")]
     Age { message: String },
 }
@@ -124,7 +123,7 @@ pub(crate) fn from_decrypt(error: age::DecryptError) -> CryptoError {
         age::DecryptError::Plugin(_) | age::DecryptError::PluginResolve(_) => {
             CryptoError::Plugin { message: one_line(&error.to_string()) }
         }
-        // Its Display computes 2^(required - target), which a hostile object can make overflow.
+        // Avoid this error's `Display`: a hostile object can make its 2^(required - target) overflow.
         age::DecryptError::ExcessiveWork { required, .. } => {
             CryptoError::WorkFactor { work_factor: required, max: crate::crypto::recipients::WORK_FACTOR_MAX }
         }

@@ -1,9 +1,9 @@
 //! age's header, which says who can open the object.
 //!
-//! Key slots get theirs from age's library. Packs, segments and records get one of a FIXED length instead:
-//! the recipient stanza is age's own, but the library would add a random "grease" stanza of unknown length,
-//! and a reader that knows in advance where the payload begins needs one request for a block instead of two.
-//! Reading accepts every header that age accepts; its MAC is always verified by age.
+//! Key slot headers are written by the age library. Packs, segments and records use a fixed-length header
+//! instead, because a reader that knows where the payload begins can fetch a block with one request instead
+//! of two. That header has the standard recipient stanza, but omits the library's random-length "grease"
+//! stanza. Reading accepts every header that age accepts, and age always verifies the MAC.
 
 use std::cell::RefCell;
 use std::collections::HashSet;
@@ -33,7 +33,7 @@ pub(crate) fn write_x25519(recipient: &Recipient, out: &mut Vec<u8>) -> Result<P
     out.extend_from_slice(VERSION_LINE.as_bytes());
     for stanza in &stanzas {
         let arguments = stanza.args.join(" ");
-        // An X25519 stanza's body is 32 bytes: one line, shorter than the 64 characters of a full one.
+        // An X25519 stanza's body is 32 bytes, so it fits on one 64-character line without wrapping.
         let body = BASE64.encode(&stanza.body);
         out.extend_from_slice(format!("-> {} {arguments}\n{body}\n", stanza.tag).as_bytes());
     }
@@ -60,9 +60,9 @@ pub(crate) fn write_any(
     Ok(PayloadKey::derive(file_key.expose_secret(), &nonce))
 }
 
-/// Reads a header from the beginning of `prefix`: the length of header and nonce, and the payload's key.
+/// Parses the header at the start of `prefix`; returns its length (with nonce) and the payload key.
 ///
-/// age parses a header again for each of its lines, so callers limit `prefix`.
+/// Callers must keep `prefix` short, because age re-parses the header for each line.
 pub(crate) fn read<'a>(
     identities: impl Iterator<Item = &'a dyn age::Identity>,
     prefix: &[u8],
@@ -102,7 +102,7 @@ fn copy_of(file_key: &FileKey) -> FileKey {
     FileKey::init_with_mut(|bytes| bytes.copy_from_slice(file_key.expose_secret()))
 }
 
-/// Passes everything on, and keeps the file key, which age does not reveal.
+/// Wraps a recipient to capture the file key, which age does not expose.
 struct CapturingRecipient<'a> {
     inner: &'a dyn age::Recipient,
     file_key: RefCell<Option<FileKey>>,

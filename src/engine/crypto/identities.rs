@@ -1,8 +1,8 @@
 //! Everything that can open a key slot: age identity files, ssh keys, age plugins, and passphrases.
 //!
-//! A set is tried on many slots, and some members cost more than others: most are silent, ssh keys and tokens
-//! may ask a person, and a passphrase takes a second of computing. So a caller with many slots goes through
-//! them once for each `Effort`, cheapest first, and nobody is asked unnecessarily.
+//! A set is tried on many slots, and its members differ in cost: most need no interaction, ssh keys and
+//! tokens may prompt the user, and a passphrase takes a second of computation. So a caller with many slots
+//! makes one pass per `Effort`, cheapest first, which avoids unnecessary prompts.
 
 use std::io::Read as _;
 use std::sync::Arc;
@@ -22,24 +22,24 @@ use crate::crypto::x25519::Identity;
 
 /// Largest identity file, in bytes.
 const IDENTITY_FILE_MAX_BYTES: u64 = 1 << 20;
-/// How often a person may mistype the passphrase of an identity file.
+/// Number of attempts allowed for an identity file's passphrase.
 const PASSPHRASE_TRIES: usize = 3;
-/// Longest header of a key slot, because age parses it again for each line.
+/// Maximum size of a key slot's header. Limited because age re-parses the header for each line.
 const SLOT_HEADER_MAX: usize = 16 << 10;
 
 /// The cost of trying to open a slot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Effort {
-    /// Unnoticeable: X25519 and unencrypted ssh keys.
+    /// Negligible: X25519 and unencrypted ssh keys.
     Silent,
-    /// May ask a person or start a program: encrypted ssh keys and plugins.
+    /// May prompt the user or start a program: encrypted ssh keys and plugins.
     Asking,
     /// About a second of work: passphrases.
     Costly,
 }
 
 impl Effort {
-    /// All of them, cheapest first.
+    /// All levels, cheapest first.
     pub const ALL: [Effort; 3] = [Effort::Silent, Effort::Asking, Effort::Costly];
 }
 
@@ -57,11 +57,11 @@ pub struct IdentitySet {
 }
 
 impl IdentitySet {
-    /// The identities in a file: age identities (including those of plugins), also encrypted with a
-    /// passphrase, or an ssh private key.
+    /// Parses an ssh private key or an age identity file. An age file may contain plugin identities, and may
+    /// be encrypted with a passphrase.
     ///
-    /// Prompts and errors call the file `name`. An encrypted identity file is unlocked at once, an encrypted
-    /// ssh key when a slot for it is found.
+    /// `name` identifies the file in prompts and errors. An encrypted identity file is unlocked immediately;
+    /// an encrypted ssh key is unlocked only when a matching slot is found.
     pub fn parse(contents: &[u8], name: &str, prompts: &Arc<dyn Prompts>) -> Result<Self, CryptoError> {
         let refuse = |reason: &str| CryptoError::Identity { name: name.into(), reason: reason.into() };
         if contents.len() as u64 > IDENTITY_FILE_MAX_BYTES {
@@ -91,7 +91,7 @@ impl IdentitySet {
             } else if let Ok(identity) = line.parse::<age::plugin::Identity>() {
                 members.push(Member::Plugin(identity, Arc::clone(prompts)));
             } else {
-                // The line's number only: the line may be a mistyped key.
+                // Report only the line number, because the line may be a mistyped private key.
                 let reason = if line.starts_with("age1") || line.starts_with("ssh-") {
                     format!("line {} is a public key; its private half is needed", number + 1)
                 } else {
@@ -115,7 +115,6 @@ impl IdentitySet {
         self.members.extend(other.members);
     }
 
-    /// Whether the set has no members.
     pub fn is_empty(&self) -> bool {
         self.members.is_empty()
     }
@@ -139,8 +138,8 @@ impl IdentitySet {
 
     /// Tries only the members with this effort.
     ///
-    /// An error of one member (a wrong passphrase of an ssh key, a plugin that is not installed) is returned
-    /// only if no other member opens the slot.
+    /// An error from one member (such as a wrong ssh passphrase or a missing plugin) is returned only if no
+    /// other member opens the slot.
     pub fn open_slot_at(
         &self,
         effort: Effort,
@@ -208,11 +207,11 @@ pub fn passphrase_work_factor(sealed: &[u8]) -> Option<u8> {
     work_factor_of(&header::stanzas(&sealed[..sealed.len().min(SLOT_HEADER_MAX)]))
 }
 
-/// The kind of recipient of a slot, from the first meaningful word of its header: `passphrase`, `age`,
-/// `ssh-ed25519`, `ssh-rsa`, or a plugin's own word. It is not verified.
+/// A slot's recipient type, from the first stanza that is not grease: `passphrase`, `age`, `ssh-ed25519`,
+/// `ssh-rsa`, or a plugin's own tag. The header is not verified.
 pub fn recipient_kind(sealed: &[u8]) -> Option<String> {
     let stanzas = header::stanzas(&sealed[..sealed.len().min(SLOT_HEADER_MAX)]);
-    // age's library adds a meaningless stanza, so that readers must be able to ignore unknown ones.
+    // Skip the dummy "grease" stanza, which age adds to make readers tolerate unknown stanzas.
     let tag = stanzas.iter().map(|words| words[0].as_str()).find(|tag| !tag.ends_with("-grease"))?;
     Some(match tag {
         "scrypt" => "passphrase".into(),
@@ -238,8 +237,7 @@ fn open_with(identity: &dyn age::Identity, sealed: &[u8]) -> Result<Zeroizing<Ve
     payload_key.open(layout, 0..layout.plaintext_len, payload).map(Zeroizing::new)
 }
 
-/// Decrypts a key file that is encrypted with a passphrase, which is asked for; `None` if the file is not
-/// encrypted.
+/// Prompts for a key file's passphrase and decrypts it; `None` if the file is not encrypted.
 pub fn unlock_file(
     contents: &[u8],
     name: &str,

@@ -40,12 +40,12 @@ impl PayloadKey {
         LessSafeKey::new(UnboundKey::new(&CHACHA20_POLY1305, self.0.expose()).expect("a key of 32 bytes"))
     }
 
-    /// Replaces the plaintext in `object` by `header` and the payload.
+    /// Encrypts `object` in place, and prepends `header`.
     pub fn seal(&self, header: &[u8], object: &mut Vec<u8>) {
         let (cipher, len) = (self.cipher(), object.len());
         object.resize(header.len() + Layout::sealed_len(len), 0);
         let pieces = len.div_ceil(PIECE_LEN).max(1);
-        // From the end, so that no piece is moved over one that is still to come.
+        // Work backwards, so that moving a piece never overwrites one that is still unprocessed.
         for piece in (0..pieces).rev() {
             let plain = piece * PIECE_LEN..len.min((piece + 1) * PIECE_LEN);
             let start = header.len() + piece * SEALED_PIECE_LEN;
@@ -61,13 +61,13 @@ impl PayloadKey {
         object[..header.len()].copy_from_slice(header);
     }
 
-    /// The plaintext `range` from `sealed`, which is exactly the pieces that cover it.
+    /// Decrypts the plaintext `range`. `sealed` must hold exactly the pieces that cover it.
     pub fn open(&self, layout: Layout, range: Range<u64>, sealed: &[u8]) -> Result<Vec<u8>, CryptoError> {
         self.decrypt(layout, range, sealed, true)
     }
 
-    /// Like [`PayloadKey::open`], but damaged pieces are no error: each damaged byte is wrong in the
-    /// plaintext. The caller has to verify in another way what it uses.
+    /// Like [`PayloadKey::open`], but without authentication: a damaged byte just yields a wrong plaintext
+    /// byte. The caller must verify the result by other means.
     pub fn open_damaged(
         &self,
         layout: Layout,
@@ -89,7 +89,7 @@ impl PayloadKey {
         if sealed.len() as u64 != expected {
             return Err(CryptoError::PieceBytes { expected, actual: sealed.len() as u64 });
         }
-        // At most `sealed.len()`, which is in memory already.
+        // This allocation is bounded by `sealed`, which is already in memory.
         let mut plain = recycle::take(sealed.len());
         if sealed.is_empty() {
             return Ok(plain);
@@ -116,7 +116,7 @@ impl PayloadKey {
                 return Err(CryptoError::Piece { piece });
             }
             if piece == first {
-                // Removed now, while at most one piece has to move.
+                // Trim the bytes before `range` now, while there is only one piece to shift.
                 plain.drain(..(range.start - first * PIECE_LEN as u64) as usize);
             }
         }
@@ -186,12 +186,12 @@ pub fn hkdf_sha256(salt: &[u8], key: &[u8], info: &[u8]) -> Secret32 {
         }
     }
     let mut bytes = [0; 32];
-    // HKDF-SHA-256 returns up to 8160 bytes; `okm` has 32.
+    // HKDF-SHA-256 can produce up to 8160 bytes, and only 32 are requested.
     hkdf::Salt::new(hkdf::HKDF_SHA256, salt)
         .extract(key)
         .expand(&[info], Bytes32)
         .and_then(|okm| okm.fill(&mut bytes))
-        // As above.
+        // Cannot fail: `bytes` has exactly the requested length.
         .expect("32 bytes of HKDF");
     let secret = Secret32::new(bytes);
     bytes.zeroize();

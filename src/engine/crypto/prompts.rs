@@ -1,4 +1,4 @@
-//! The interface by which keys ask a person. The library itself never prints, and never reads a terminal.
+//! The interface for prompting the user about keys. The library never prints or reads a terminal.
 
 use std::sync::Arc;
 
@@ -6,13 +6,13 @@ use age::secrecy::SecretString;
 
 use crate::base::secret::SecretText;
 
-/// Answers the questions of ssh keys, identity files and age plugins. `None` means that nobody is there.
+/// Handles prompts from ssh keys, identity files and age plugins. `None` means no user is present.
 pub trait Prompts: Send + Sync {
     /// Shows a message, such as "touch the token".
     fn message(&self, text: &str);
     /// Asks a question; `true` for `yes`.
     fn confirm(&self, text: &str, yes: &str, no: Option<&str>) -> Option<bool>;
-    /// Asks for a text that is not secret.
+    /// Asks for input that is not secret.
     fn text(&self, description: &str) -> Option<String>;
     /// Asks for a passphrase or PIN.
     fn passphrase(&self, description: &str) -> Option<SecretText>;

@@ -16,10 +16,10 @@ use crate::crypto::x25519::Recipient;
 /// comparable programs. The strength must come from the passphrase; slots with any accepted factor can be
 /// opened.
 pub const WORK_FACTOR_DEFAULT: u8 = 16;
-/// The largest accepted: 4 GiB, as in stock age, because a header is untrusted.
+/// The maximum work factor (4 GiB, as in stock age). A limit is needed because headers are untrusted.
 pub const WORK_FACTOR_MAX: u8 = 22;
 
-/// The one recipient of a key slot.
+/// A key slot's single recipient.
 #[derive(Clone)]
 pub enum SlotRecipient {
     /// An X25519 key, `age1…`.
@@ -44,7 +44,7 @@ impl SlotRecipient {
             reason: reason.into(),
         };
         if text.starts_with("AGE-") || text.contains("PRIVATE KEY") {
-            // Not quoted: somebody typed the private key instead of the public one.
+            // The user gave a private key by mistake, so do not echo it.
             return Err(CryptoError::Recipient {
                 text: "(hidden)".into(),
                 reason: "that is a private key; give its public half".into(),

@@ -14,7 +14,7 @@ use crate::crypto::x25519::{Identity, Recipient};
 
 /// Length of header and nonce in every object from `seal`.
 pub const X25519_HEADER_LEN: usize = 184;
-/// Most bytes of an object that are searched for its header.
+/// Maximum bytes of an object that are searched for its header.
 pub const SEALED_HEADER_MAX: usize = 512;
 
 /// Length of the object that `seal` creates from `plaintext_len` bytes.
@@ -24,13 +24,13 @@ pub fn sealed_len(plaintext_len: usize) -> usize {
 
 /// Encrypts `plaintext` for one recipient.
 pub fn seal(recipient: &Recipient, plaintext: &[u8]) -> Result<Vec<u8>, CryptoError> {
-    // Reserved at once, because growing would leave plaintext behind in the old memory.
+    // Allocated at full size, because growing would leave copies of the plaintext in memory.
     let mut object = recycle::take(sealed_len(plaintext.len()));
     object.extend_from_slice(plaintext);
     seal_in_place(recipient, object)
 }
 
-/// Encrypts `object` for one recipient, without more memory if it has room for [`sealed_len`] bytes.
+/// Encrypts `object` for one recipient, without reallocating if it has room for [`sealed_len`] bytes.
 pub fn seal_in_place(recipient: &Recipient, mut object: Vec<u8>) -> Result<Vec<u8>, CryptoError> {
     let mut header = Vec::new();
     header::write_x25519(recipient, &mut header)?.seal(&header, &mut object);
@@ -45,8 +45,7 @@ pub fn open(identities: &[Identity], sealed: &[u8]) -> Result<Vec<u8>, CryptoErr
     header.open_range(0..plaintext_len, sealed_len, &sealed[header.header_len..])
 }
 
-/// An object's decrypted header, with which any range of it can be decrypted. Cheap to clone; wiped when
-/// dropped.
+/// An opened header, used to decrypt any range of its object. Cheap to clone; wiped when dropped.
 #[derive(Clone)]
 pub struct SealedHeader {
     /// Bytes before the payload: header and nonce.
@@ -77,7 +76,7 @@ impl SealedHeader {
         Ok(payload.start + header_len..payload.end + header_len)
     }
 
-    /// Decrypts exactly the range `plain`, from exactly the bytes of its `sealed_range`.
+    /// Decrypts the range `plain`. `pieces` must be exactly the bytes given by `sealed_range`.
     pub fn open_range(
         &self,
         plain: Range<u64>,
@@ -87,8 +86,8 @@ impl SealedHeader {
         self.payload_key.open(self.layout(sealed_len)?, plain, pieces)
     }
 
-    /// Like [`SealedHeader::open_range`], but damaged bytes are no error, and wrong in the plaintext. The
-    /// caller has to verify what it uses.
+    /// Like [`SealedHeader::open_range`], but damage yields wrong plaintext instead of an error. The caller
+    /// must verify the result.
     pub fn open_damaged(
         &self,
         plain: Range<u64>,
@@ -114,7 +113,7 @@ impl std::fmt::Debug for SealedHeader {
 
 /// The bytes that probably cover `plain` in an object made by `seal`, before its header has been read.
 ///
-/// Only a guess for fetching header and range at once: `SealedHeader::sealed_range` decides.
+/// The guess lets header and range be fetched together; `SealedHeader::sealed_range` is authoritative.
 pub fn expected_sealed_range(plain: Range<u64>, sealed_len: u64) -> Result<Range<u64>, CryptoError> {
     let payload = sealed_len
         .checked_sub(X25519_HEADER_LEN as u64)

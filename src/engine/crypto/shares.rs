@@ -1,9 +1,8 @@
-//! Shares of a key for several people (Shamir 1979): each has 16 random bytes, and any M of them give the
-//! key.
+//! Secret sharing (Shamir 1979): splits a key into 16-byte shares, any M of which recover it.
 //!
-//! A share is typed from paper, so it is written in Bech32m, which detects every mistake of up to four
-//! letters. It says how many shares are needed, and begins with a part of the key's hash, which tells shares
-//! of different keys apart and verifies the result.
+//! Shares are typed in from paper, so they are encoded in Bech32m, which detects any error of up to four
+//! characters. Each share records how many are needed, and part of the key's hash. The hash distinguishes
+//! shares of different keys and verifies the recovered key.
 
 use bech32::{Bech32m, Hrp};
 use blahaj::{Share, Sharks};
@@ -13,11 +12,11 @@ use crate::base::hex;
 use crate::base::secret::SecretText;
 use crate::crypto::derive::random_bytes;
 
-/// Precedes the separator of every share: `share1…`.
+/// The Bech32 prefix of every share: `share1…`.
 const PREFIX: Hrp = Hrp::parse_unchecked("share");
 const CHECK_LEN: usize = 4;
 const KEY_LEN: usize = 16;
-/// Most shares of one key.
+/// Maximum number of shares of one key.
 pub const SHARES_MAX: u8 = 20;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -40,7 +39,7 @@ pub struct TypedShare {
     share: Share,
 }
 
-/// A new 128-bit key as a passphrase, and its shares, any `needed` of which give it back.
+/// Generates a 128-bit key, as a passphrase, and `total` shares, any `needed` of which recover it.
 pub fn deal(needed: u8, total: u8) -> (SecretText, Vec<SecretText>) {
     let key = Zeroizing::new(random_bytes::<KEY_LEN>());
     let check = check_of(&*key);
@@ -54,7 +53,7 @@ pub fn deal(needed: u8, total: u8) -> (SecretText, Vec<SecretText>) {
     (SecretText::new(hex::encode(&*key)), shares)
 }
 
-/// Combines `shares` to the key, as a passphrase.
+/// Recovers the key, as a passphrase, from `shares`.
 pub fn combine(shares: &[TypedShare]) -> Result<SecretText, ShareError> {
     let first = shares.first().ok_or(ShareError::TooFew { needed: 2, given: 0 })?;
     if shares.iter().any(|share| (share.needed, share.check) != (first.needed, first.check)) {
@@ -98,7 +97,6 @@ impl TypedShare {
         Ok(Self { needed: head[0], check: [head[1], head[2], head[3], head[4]], share })
     }
 
-    /// True if both are the same share.
     pub fn is_same(&self, other: &Self) -> bool {
         self.share.x == other.share.x && self.check == other.check
     }

@@ -38,12 +38,11 @@ impl SigningKey {
         Self { seed, public: PublicKey(public) }
     }
 
-    /// The seed, for a key slot.
+    /// The seed, for storing in a key slot.
     pub fn seed(&self) -> &Secret32 {
         &self.seed
     }
 
-    /// The public half.
     pub fn public(&self) -> PublicKey {
         self.public
     }
@@ -80,7 +79,7 @@ impl fmt::Debug for SigningKey {
 pub struct PublicKey(pub [u8; 32]);
 
 impl PublicKey {
-    /// Parses hexadecimal digits; `None` if `text` is no key.
+    /// Parses hexadecimal digits; `None` if `text` is not a valid key.
     pub fn parse(text: &str) -> Option<Self> {
         hex::decode(text).map(Self)
     }
@@ -150,7 +149,7 @@ pub fn signature_from_text(text: &str) -> Option<[u8; SIGNATURE_LEN]> {
     BASE64.decode(text).ok()?.try_into().ok()
 }
 
-/// The signed bytes: the context, terminated by a NUL so that none is a prefix of another, and the message.
+/// The bytes to sign: context, NUL, message. The NUL stops one context being a prefix of another.
 fn framed(context: &str, message: &[u8]) -> Vec<u8> {
     debug_assert!(!context.contains('\0'), "the NUL ends the context");
     let mut bytes = Vec::with_capacity(12 + context.len() + 1 + message.len());

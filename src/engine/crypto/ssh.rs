@@ -1,8 +1,8 @@
 //! ssh private keys as identities.
 //!
-//! age's own wrapper asks for the passphrase of an encrypted key once for each stanza, even if the stanza is
-//! for another key. Here the public half, which is not encrypted in an OpenSSH key file, is compared first; a
-//! person is asked only once, and the unlocked key is kept.
+//! age's own wrapper asks for an encrypted key's passphrase once per stanza, even for stanzas meant for other
+//! keys. This module first compares the public key, which OpenSSH stores unencrypted. It then prompts only
+//! once, and caches the unlocked key.
 
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -16,10 +16,10 @@ use crate::crypto::prompts::{Prompts, secret_string};
 
 /// An ssh private key, possibly still encrypted.
 pub(crate) struct SshIdentity {
-    /// Name of the file, for questions and messages.
+    /// Name of the file, for prompts and messages.
     name: String,
     key: ssh::Identity,
-    /// First word and first argument of stanzas for this key.
+    /// The tag and first argument of stanzas addressed to this key.
     stanza: [String; 2],
     unlocked: Mutex<Option<ssh::Identity>>,
     prompts: Arc<dyn Prompts>,
@@ -62,7 +62,7 @@ impl SshIdentity {
         stanzas.iter().any(|words| words.len() >= 2 && words[..2] == self.stanza)
     }
 
-    /// Whether using the key may ask a person.
+    /// Whether using the key may prompt for a passphrase.
     pub fn is_encrypted(&self) -> bool {
         matches!(self.key, ssh::Identity::Encrypted(_))
     }

@@ -59,7 +59,7 @@ impl Identity {
         Self(age::x25519::Identity::generate())
     }
 
-    /// The public half.
+    /// The matching public key.
     pub fn to_recipient(&self) -> Recipient {
         Recipient(self.0.to_public())
     }
@@ -72,7 +72,7 @@ impl Identity {
             .map_err(|reason: &str| CryptoError::Identity { name: "the text".into(), reason: reason.into() })
     }
 
-    /// Its text form, `AGE-SECRET-KEY-1…`.
+    /// The identity's text form, `AGE-SECRET-KEY-1…`.
     pub fn to_secret_text(&self) -> SecretText {
         SecretText::new(self.0.to_string().expose_secret().to_owned())
     }

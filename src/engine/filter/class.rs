@@ -8,7 +8,7 @@
 use std::iter::Peekable;
 use std::str::Chars;
 
-/// Most characters beyond ASCII in one range.
+/// Maximum number of non-ASCII characters in one range.
 const WIDE_RANGE_MAX: u32 = 512;
 
 #[derive(Debug, Default)]
@@ -16,11 +16,12 @@ struct Class {
     negated: bool,
     /// One bit for each ASCII character.
     ascii: u128,
-    /// Characters beyond ASCII.
+    /// Non-ASCII characters.
     wide: Vec<char>,
 }
 
-/// Translates a class after its `[`. Without a `]` it returns `None` and leaves `chars`: the `[` is plain.
+/// Translates the class after a `[`. If there is no closing `]`, the `[` is a literal: returns `None` and
+/// consumes nothing.
 pub(super) fn translate(
     chars: &mut Peekable<Chars<'_>>,
     ignore_case: bool,
@@ -101,7 +102,7 @@ impl Class {
         self.ascii & (1 << (c as u32)) != 0
     }
 
-    /// Spells the class, or alternatives in braces where a class cannot express it.
+    /// Renders the class for globset, using `{a,b}` alternatives where a class cannot express it.
     fn spell(mut self, ignore_case: bool) -> Result<String, String> {
         if self.negated {
             if !self.wide.is_empty() {
@@ -113,7 +114,7 @@ impl Class {
         self.ascii &= !(1 << ('/' as u32));
         let mut choices = Vec::new();
         if self.runs().is_empty() && !self.has(']') {
-            // Only special characters: the first of them would negate the class.
+            // Only special characters remain. Use alternatives, as a leading `!` or `^` would negate a class.
             choices.extend(['-', '!', '^'].into_iter().filter(|c| self.has(*c)).map(|c| format!("\\{c}")))
         } else {
             choices.push(format!("[{}]", self.spell_ascii()))
@@ -128,7 +129,8 @@ impl Class {
         }
     }
 
-    /// The ASCII members where globset takes them literally: `]` first, `-` last, `!` and `^` not first.
+    /// The ASCII members, ordered so that globset takes them literally: `]` first, `-` last, `!` and `^` not
+    /// first.
     fn spell_ascii(&self) -> String {
         let mut spelled = String::new();
         if self.has(']') {
@@ -139,7 +141,7 @@ impl Class {
         spelled
     }
 
-    /// The ASCII members without the special ones, with neighbours written as ranges.
+    /// The non-special ASCII members, with consecutive characters written as ranges.
     fn runs(&self) -> String {
         let mut runs = String::new();
         let is_in = |c: u8| self.has(char::from(c)) && !matches!(c, b']' | b'-' | b'!' | b'^');
@@ -162,7 +164,7 @@ impl Class {
     }
 }
 
-/// Calls `take` with `c`, and with `ignore_case` also with its other case, if that is a single character.
+/// Calls `take` with `c` and, if `ignore_case` is set, with its single-character case variants.
 pub(super) fn each_case(c: char, ignore_case: bool, mut take: impl FnMut(char)) {
     take(c);
     if !ignore_case {

@@ -1,4 +1,4 @@
-//! The exclude rules of a backup, stored in its snapshot: `restore --delete` spares what no backup has.
+//! A backup's exclude rules, stored in its snapshot so that `restore --delete` spares excluded files.
 //!
 //! Patterns are stored as they were compiled, with links in their paths already resolved. File systems that
 //! were not entered need no rule, because a restore never deletes on other file systems.
@@ -14,7 +14,7 @@ use crate::filter::{DirFilter, Filter, marks};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Rules {
-    /// Patterns, of which the last match decides.
+    /// The patterns; the last match wins.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     patterns: Vec<Pattern>,
     #[serde(skip_serializing_if = "std::ops::Not::not")]
@@ -73,14 +73,14 @@ impl Rules {
 }
 
 impl Filter {
-    /// The rules in the form for a snapshot; `None` if nothing is left out.
+    /// The rules to store in a snapshot; `None` if there are none.
     pub fn kept(&self) -> Option<Rules> {
         Some(self.kept.clone()).filter(|kept| *kept != Rules::default())
     }
 }
 
 impl DirFilter {
-    /// The rules inside the directory `path` whose ignore file has these `contents`.
+    /// Adds the rules from `contents`, the ignore file of the directory `path`.
     pub fn with_ignore_file(self, path: &[u8], contents: &[u8], warnings: &mut Vec<String>) -> Self {
         match marks::parse_ignore_file(contents, &marks::ignore_file_in(path), warnings) {
             Some(rules) => self.with_layer(path, rules, warnings),

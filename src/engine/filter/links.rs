@@ -5,7 +5,7 @@
 
 use std::fs;
 
-/// `text` with the links on its way resolved; `None` if it is not an absolute path or contains no link.
+/// Resolves symlinks in the pattern `text`; `None` if it is not absolute or contains no symlink.
 pub(super) fn through_links(text: &str) -> Option<String> {
     let (mark, path) = match text.strip_prefix('!') {
         Some(path) => ("!", path),
@@ -15,7 +15,7 @@ pub(super) fn through_links(text: &str) -> Option<String> {
     let is_plain = |name: &&&str| !name.contains(['*', '?', '[', '\\']);
     // The last name, which is empty after a trailing slash, is never followed.
     let plain = names[..names.len() - 1].iter().take_while(is_plain).count();
-    // Names that do not exist yet are appended to the part that does.
+    // Resolve the longest prefix that exists, and append the rest unchanged.
     (1..=plain).rev().find_map(|count| {
         let written = format!("/{}", names[..count].join("/"));
         let real = fs::canonicalize(&written).ok()?.into_os_string().into_string().ok()?;

@@ -1,4 +1,4 @@
-//! Marks inside a directory: cache tags, marks that the user chose, and ignore files.
+//! Marker files inside a directory: cache tags, user-defined markers, and ignore files.
 //!
 //! They are written by the directory's owner and read by a backup that may run as root. So only regular
 //! files are opened, no link is followed, and every read has a limit.
@@ -18,7 +18,8 @@ use crate::sys::stat::FileKind;
 pub const IGNORE_FILE: &[u8] = b".lifeboatignore";
 pub const IGNORE_FILE_MAX_BYTES: u64 = 1 << 20;
 const IGNORE_RULES_MAX: usize = 10_000;
-/// Most bytes of wildcard patterns in an ignore file: any user can write one, and each byte takes 1 KiB.
+/// Maximum bytes of wildcard patterns in an ignore file. Any user can write such a file, and each byte costs
+/// 1 KiB of memory once compiled.
 const IGNORE_WILDCARDS_MAX_BYTES: usize = 32 << 10;
 /// First bytes of a cache directory's tag (<https://bford.info/cachedir/>).
 const CACHE_SIGNATURE: &[u8] = b"Signature: 8a477f597d28d172789f06886806bc55";
@@ -40,7 +41,7 @@ impl Mark {
         Ok(Self { name: name.to_owned(), header: header.as_bytes().to_vec() })
     }
 
-    /// True if the directory has the mark; an unreadable one counts as missing, with a warning.
+    /// True if the directory has the marker file. If it is unreadable, warns and returns false.
     pub fn is_in(&self, dir: &DirHandle, listing: &Listing, warnings: &mut Vec<String>) -> bool {
         match find(listing, self.name.as_bytes()) {
             None => false,

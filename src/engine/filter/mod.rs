@@ -41,7 +41,7 @@ use crate::sys::error::show_path;
 use crate::sys::meta::xattrs;
 use crate::sys::stat::{FileKind, Stat};
 
-/// Most layers of rules above one entry: each layer is matched against every entry below it.
+/// Maximum nesting of rule layers, because each layer is matched against every entry below it.
 const LAYERS_MAX: usize = 64;
 
 /// The compiled rules of one backup.
@@ -76,7 +76,7 @@ struct WantedXattr {
 #[derive(Clone, Debug)]
 pub struct DirFilter {
     wanted: Arc<Wanted>,
-    /// The source, if mounts below it matter.
+    /// The source's metadata; set only with `one_file_system`.
     source: Option<Arc<Stat>>,
     /// Device and inode of directories that are never backed up.
     own: Arc<[(u64, u64)]>,
@@ -91,7 +91,7 @@ pub struct Entered {
     pub filter: DirFilter,
     /// If set, only the directory itself and the entry `Reason::tag` are kept.
     pub contents: Option<Reason>,
-    /// Rules and marks that could not be applied, in words for the user.
+    /// Human-readable warnings about rules and markers that could not be applied.
     pub warnings: Vec<String>,
 }
 
@@ -120,7 +120,7 @@ impl Filter {
         Ok(Self { wanted: Arc::new(wanted), rules: options::compile(rules)?, own: options.own, kept })
     }
 
-    /// Also leaves out the directories `own`, always.
+    /// Excludes the directories `own`, regardless of other rules.
     pub fn sparing(mut self, own: impl IntoIterator<Item = PathBuf>) -> Self {
         self.own.extend(own);
         self
@@ -130,22 +130,22 @@ impl Filter {
     pub fn root(&self, source_path: &[u8], source_stat: &Stat) -> DirFilter {
         let below_top = source_path.strip_prefix(b"/").unwrap_or(source_path);
         let rules = if self.rules.rules.iter().any(|rule| rule.buries(below_top)) {
-            // `/mnt/**` applies to files in /mnt, not to a source below it that the user named as well.
+            // Drop rules such as `/mnt/**` for a source below /mnt, because the user named it explicitly.
             let others = self.rules.rules.iter().filter(|rule| !rule.buries(below_top));
-            // A subset of rules that have already been compiled together.
+            // This should not fail: it is a subset of rules that have already compiled together.
             RuleSet::compile(others.cloned().collect()).map_or_else(|_| self.rules.clone(), Arc::new)
         } else {
             self.rules.clone()
         };
         let layers = (!rules.is_empty()).then(|| Layer::new(rules, b"/", None));
         let source = self.wanted.one_file_system.then(|| Arc::new(source_stat.clone()));
-        // A directory that does not exist cannot be met.
+        // Directories that do not exist need no excluding.
         let own = self.own.iter().filter_map(|path| std::fs::metadata(path).ok());
         let own = own.map(|found| (found.dev(), found.ino())).collect();
         DirFilter::new(self.wanted.clone(), source, own, layers)
     }
 
-    /// The patterns alone, for entries that a snapshot has already.
+    /// A filter for matching the patterns against entries already in a snapshot.
     pub fn of_stored(&self) -> DirFilter {
         let layers = (!self.rules.is_empty()).then(|| Layer::new(self.rules.clone(), b"/", None));
         DirFilter::new(self.wanted.clone(), None, Arc::from([]), layers)
@@ -169,10 +169,10 @@ impl DirFilter {
         Self { wanted, source, own, layers, judges }
     }
 
-    /// Whether the directory `stat` is on another file system than the source, if that matters. A single file
-    /// that is mounted from elsewhere, as containers have `/etc/resolv.conf`, belongs to its directory. A
-    /// bind mount of the same disk, as hardened services have, is the same file system, and so is a btrfs
-    /// subvolume that is not mounted separately.
+    /// Whether `one_file_system` is set and the directory `stat` is on a different file system from the
+    /// source. Only directories are checked, so a mounted file, such as a container's `/etc/resolv.conf`, is
+    /// kept. A bind mount of the same disk, as used by hardened services, counts as the same file system, and
+    /// so does a btrfs subvolume that is not mounted separately.
     fn is_elsewhere(&self, stat: &Stat) -> bool {
         let Some(source) = self.source.as_deref() else { return false };
         !stat.is_same_mount(source) && stat.dev != source.dev
@@ -183,15 +183,16 @@ impl DirFilter {
         self.source.is_some()
     }
 
-    /// Why an entry is left out if only its path, and perhaps its kind, are known.
+    /// Like `judge`, for an entry of which only the path, and perhaps the kind, is known.
     pub fn judge_unseen(&self, path: &[u8], kind: Option<FileKind>) -> Option<Reason> {
         let is_dir = kind.is_none_or(|kind| kind == FileKind::Dir);
         let rule = self.layers.as_ref()?.decide(path, is_dir).filter(|rule| !rule.re_includes)?;
         Some(Reason::of_rule(rule))
     }
 
-    /// Why the directory `listed` need not be opened, although it is included itself: something else is
-    /// mounted there, which may be slow, endless or gone. `enter` would find the same, but later.
+    /// The reason, if any, to keep the directory `listed` without opening it: it is the mount point of
+    /// another file system, which may be slow, endless or gone. `enter` would reach the same verdict, but
+    /// only after opening it.
     pub fn judge_unopened(&self, listed: &Listed) -> Option<Reason> {
         // Opening an automount point would mount something.
         let is_trigger = listed.stat.attributes & StatxAttributes::AUTOMOUNT.bits() != 0;
@@ -227,14 +228,14 @@ impl DirFilter {
         Self::new(self.wanted, self.source, self.own, Some(layers))
     }
 
-    /// Why the contents of the directory `dir` are left out altogether, if they are.
+    /// The reason, if all the contents of `dir` are excluded.
     pub fn judge_contents(
         &self,
         dir: &DirHandle,
         listing: &Listing,
         warnings: &mut Vec<String>,
     ) -> Option<Reason> {
-        // If this fails now, the directory was on the right mount when it was listed.
+        // A failed `stat` is ignored: the directory was on the right mount when it was listed.
         if self.source.is_some() && dir.stat().is_ok_and(|stat| self.is_elsewhere(&stat)) {
             return Some(Reason::OtherFileSystem);
         }

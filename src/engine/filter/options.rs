@@ -1,4 +1,4 @@
-//! The options that leave files out, and the parsing of the patterns in them.
+//! The exclude options, and the parsing of their patterns.
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::PathBuf;
@@ -21,7 +21,7 @@ pub struct FilterOptions {
     pub exclude_files: Vec<(PathBuf, String)>,
     /// Skip the contents of directories with a valid `CACHEDIR.TAG`.
     pub exclude_caches: bool,
-    /// Skip the contents of directories with a file `NAME`, or `NAME:HEADER`, which has these first bytes.
+    /// Skip the contents of directories with a file `NAME`. `NAME:HEADER` also checks its first bytes.
     pub exclude_if_present: Vec<String>,
     /// Skip regular files longer than this many bytes, including holes.
     pub larger_than: Option<u64>,
@@ -54,7 +54,7 @@ impl Default for FilterOptions {
     }
 }
 
-/// The patterns of all options, in the order in which the last match decides.
+/// Parses the patterns of all options, in order of increasing precedence.
 pub(super) fn parse_rules(options: &FilterOptions) -> Result<Vec<Rule>, FilterError> {
     let mut rules = Vec::new();
     for (place, texts, ignore_case) in
@@ -68,7 +68,7 @@ pub(super) fn parse_rules(options: &FilterOptions) -> Result<Vec<Rule>, FilterEr
     for (path, contents) in &options.exclude_files {
         let place: Arc<str> = show_path(path.as_os_str().as_bytes()).into();
         for (line, text) in pattern::lines(contents.as_bytes()) {
-            // Lines end at ASCII bytes, so a line of valid UTF-8 is valid too.
+            // Nothing is lost here: splitting valid UTF-8 at ASCII bytes yields valid UTF-8.
             let text = String::from_utf8_lossy(text);
             push_rule(&mut rules, &text, Origin { place: place.clone(), line: Some(line) }, false)?;
         }
@@ -76,7 +76,7 @@ pub(super) fn parse_rules(options: &FilterOptions) -> Result<Vec<Rule>, FilterEr
     Ok(rules)
 }
 
-/// Adds the rule `text`, and a second one for the real path if links lie on its way.
+/// Adds the rule `text`, plus a copy for the resolved path if it passes through symlinks.
 fn push_rule(
     rules: &mut Vec<Rule>,
     text: &str,

@@ -1,11 +1,11 @@
 //! A single pattern: parses a line in gitignore syntax into a glob and its meaning.
 //!
-//! A pattern matches one or several names joined by slashes, at any depth. A leading slash ties it to the
-//! top, which is `/` for a job's patterns and the own directory for those of an ignore file.
+//! A pattern matches one or more path components, at any depth. A leading slash anchors it to the top, which
+//! is `/` for a job's patterns and the containing directory for an ignore file's.
 //!
 //! Globset does the matching. This module adds the parts of gitignore that globs lack: negation, "directories
-//! only" and escapes; braces are taken literally. Matching is by bytes, as in git: `?` is one byte. Ignoring
-//! case uses Unicode's simple pairs, but only ASCII's inside classes.
+//! only" and escapes; braces are taken literally. Matching is by bytes, as in git: `?` is one byte.
+//! Case-insensitive matching uses Unicode's single-character case pairs.
 
 use std::fmt;
 use std::sync::Arc;
@@ -23,7 +23,7 @@ const LINE_MAX_BYTES: usize = 4096;
 pub(super) struct Origin {
     /// `exclude`, or the path of a file, ready for display.
     pub place: Arc<str>,
-    /// Line number, from 1, in a file.
+    /// The 1-based line number, if the pattern came from a file.
     pub line: Option<usize>,
 }
 
@@ -41,11 +41,11 @@ pub(super) struct Rule {
     /// The pattern as the user wrote it.
     pub text: Box<str>,
     pub origin: Origin,
-    /// `!`: includes again what an earlier rule excludes.
+    /// `!`: re-includes entries that an earlier rule excludes.
     pub re_includes: bool,
     /// A trailing slash: matches directories only.
     pub dirs_only: bool,
-    /// The source it was compiled from: `text`, or that with the links on its way resolved.
+    /// The pattern actually compiled: `text`, or `text` with its symlinks resolved.
     pub spelling: Box<str>,
     pub ignore_case: bool,
     /// Set once the rule has matched anything; shared by its clones.
@@ -101,7 +101,7 @@ impl Rule {
 
     /// Records that the rule has matched something.
     pub fn note_match(&self) {
-        // Read first: many threads match, and a write would take the cache line from all of them.
+        // Check before storing, because a write would invalidate the cache line for all matching threads.
         if !self.has_matched() {
             self.matched.store(true, Ordering::Relaxed);
         }
@@ -111,7 +111,7 @@ impl Rule {
         self.matched.load(Ordering::Relaxed)
     }
 
-    /// True if the rule excludes everything below a parent of the directory `path`, relative to the top.
+    /// True if this is a `dir/**` exclusion that covers `path`, which is relative to the top.
     pub fn buries(&self, path: &[u8]) -> bool {
         !self.re_includes
             && self.text.ends_with("/**")
@@ -157,7 +157,7 @@ fn push_literal(c: char, ignore_case: bool, glob: &mut String) {
     }
 }
 
-/// The patterns in a file, with line numbers: without comments, blank lines, line ends and trailing spaces.
+/// Yields a file's patterns with line numbers, dropping comments, blank lines and trailing spaces.
 pub(super) fn lines(contents: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
     let contents = contents.strip_prefix(b"\xef\xbb\xbf").unwrap_or(contents);
     let lines = contents.split(|byte| *byte == b'\n').zip(1..);

@@ -1,4 +1,4 @@
-//! Reasons for leaving something out, and errors in the rules, in words.
+//! Human-readable reasons for exclusions, and errors in the rules.
 
 use std::fmt;
 
@@ -12,7 +12,7 @@ pub(super) const CACHE_TAG: &[u8] = b"CACHEDIR.TAG";
 /// Why an entry, or a directory's contents, are left out.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Reason {
-    /// A pattern matched, and no later one included the entry again.
+    /// A pattern matched, and no later pattern re-included the entry.
     Pattern {
         /// As the user wrote it.
         pattern: String,
@@ -28,7 +28,7 @@ pub enum Reason {
     /// The file has the flag that `chattr +d` sets.
     NoDump,
     Xattr(String),
-    /// The entry is on another file system than the source.
+    /// The entry is on a different file system from the source.
     OtherFileSystem,
     /// The entry is the repository, or lifeboat's own local data.
     Own,
@@ -83,13 +83,13 @@ pub enum FilterError {
         origin: String,
         problem: String,
     },
-    /// Each pattern is valid, but together they are too many.
+    /// Each pattern is valid, but the set is too large to compile.
     #[error("there are too many exclude patterns, or they are too long: {problem}")]
     TooMany {
         /// The matcher's message.
         problem: String,
     },
-    /// `exclude-if-present` does not name a directory entry.
+    /// The value of `exclude-if-present` is not a valid file name.
     #[error("exclude-if-present `{}`: {problem}; give NAME or NAME:HEADER", show_path(.mark.as_bytes()))]
     Mark {
         /// As the user wrote it.

@@ -1,7 +1,7 @@
-//! Sets of patterns, and which pattern decides about a path.
+//! Sets of patterns, and finding the pattern that applies to a path.
 //!
-//! All patterns of one origin form a set, which is matched in one pass. Sets lie in layers, one for each
-//! `.lifeboatignore` on the way down, and the deepest layer with a match decides.
+//! All patterns from one origin form a set, which is matched in one pass. Sets are stacked in layers, one per
+//! `.lifeboatignore` on the way down, and the deepest layer with a match wins.
 
 use std::sync::Arc;
 
@@ -26,12 +26,12 @@ impl RuleSet {
         Ok(Self { set, rules })
     }
 
-    /// The rule that decides about `path`, which is relative to the top of these patterns.
+    /// The last rule that matches `path`, which is relative to these patterns' base directory.
     pub fn decide(&self, path: &[u8], is_dir: bool) -> Option<&Rule> {
         self.deciding(path, is_dir).map(|index| &self.rules[index])
     }
 
-    /// The number of the rule that decides about `path`.
+    /// The index of the last rule that matches `path`.
     pub fn deciding(&self, path: &[u8], is_dir: bool) -> Option<usize> {
         if self.rules.is_empty() {
             return None;
@@ -57,14 +57,14 @@ impl RuleSet {
     }
 }
 
-/// Rules that apply at and below one directory, on top of those from above.
+/// Rules that apply at and below one directory, overriding those of its ancestors.
 #[derive(Debug)]
 pub(super) struct Layer {
     rules: Arc<RuleSet>,
     /// Leading bytes of a path that the rules ignore: the directory's path and a slash.
     strip_bytes: usize,
     above: Option<Arc<Layer>>,
-    /// Number of layers up to the top.
+    /// Number of layers, including this one.
     pub depth: usize,
 }
 

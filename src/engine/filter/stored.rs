@@ -1,7 +1,7 @@
 //! Patterns for entries of a snapshot: which ones a restore selects, leaves out or compares.
 //!
-//! Their syntax is that of a backup. A leading slash ties them to the top: the snapshot's `/`, or the
-//! requested directory, whose contents go to the target.
+//! The syntax is the same as for a backup. A leading slash anchors a pattern to the snapshot's `/`, or to the
+//! directory being restored.
 
 use std::sync::Arc;
 
@@ -9,7 +9,7 @@ use crate::filter::options::{FilterOptions, compile, parse_rules};
 use crate::filter::reason::FilterError;
 use crate::filter::rules::RuleSet;
 
-/// Compiled patterns, of which the last match decides.
+/// Compiled patterns; the last match wins.
 #[derive(Clone, Debug, Default)]
 pub struct Patterns(Arc<RuleSet>);
 
@@ -23,8 +23,8 @@ impl Patterns {
         self.0.is_empty()
     }
 
-    /// True if the entry at `path`, from the snapshot's `/`, matches. The first `above` bytes of `path` are
-    /// the requested directory, without a slash at the end.
+    /// True if the entry at the absolute snapshot `path` matches. The first `above` bytes of `path` are the
+    /// directory being restored, without a trailing slash.
     pub fn matches(&self, path: &[u8], above: usize, is_dir: bool) -> bool {
         let from = |top: usize| path.get(top + 1..).and_then(|below| self.0.deciding(below, is_dir));
         let decisive = if above == 0 { from(0) } else { from(0).max(from(above)) };

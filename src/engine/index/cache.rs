@@ -22,7 +22,7 @@ use crate::index::trust::{Origin, Publisher, Trust};
 use crate::store::error::StoreError;
 use crate::sys::error::SysError;
 
-/// Most runs before they are merged.
+/// Maximum number of runs before some are merged.
 const RUNS_MAX: usize = 8;
 
 /// The index cannot be read. A single damaged segment is not an error: see [`Index::damaged`].
@@ -50,13 +50,14 @@ pub struct Index {
     changing: Mutex<()>,
     /// Set if the cache directory cannot be used: new runs stay in memory.
     in_memory: AtomicBool,
-    /// Set when a run was broken; if it happens again, the disk is no longer trusted.
+    /// Set after the first broken run. After a second, the disk cache is no longer used.
     was_broken: AtomicBool,
     damaged: Vec<DamagedSegment>,
 }
 
 impl Index {
-    /// Opens the index, with its cache in `directory`. `trust` says whose packs count, until revocations.
+    /// Opens the index, with its cache in `directory`. `trust` says whose packs can be relied on; `revoke`
+    /// may narrow it later.
     pub fn open(
         segments: Segments,
         directory: &Path,
@@ -89,7 +90,7 @@ impl Index {
         self.state.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Reads those `listed` segments that are in no run yet, or only in a `broken` one.
+    /// Reads the `listed` segments that are not yet in any run other than `broken`.
     fn fetch(
         &self,
         listed: HashMap<SegmentName, u64>,
@@ -98,8 +99,8 @@ impl Index {
         let runs = self.state().runs.clone();
         let whole = runs.iter().filter(|run| !broken.is_some_and(|broken| Arc::ptr_eq(broken, run)));
         let covered = whole.flat_map(|run| &run.sources).map(|origin| origin.name).collect();
-        // The packs of an open index were compared with those that are stored. Segments published since then
-        // were not: a backup that was suspended may name packs that `prune` has deleted.
+        // When rebuilding a broken run, distrust packs that are new to the index. They have not been checked
+        // against the store, and a suspended backup may have published packs that `prune` has deleted.
         let known: Option<HashSet<PackName>> =
             broken.map(|_| self.packs().iter().map(|pack| pack.name).collect());
         let (present, damaged) = self.segments.read(listed, covered, &mut |mut batch| {
@@ -172,7 +173,7 @@ impl Index {
         let Ok(changing) = self.changing.try_lock() else { return };
         let in_memory = self.in_memory.load(Ordering::Relaxed);
         let mut runs = self.state().runs.clone();
-        // Runs on disk need not be loaded into memory.
+        // In memory mode, do not merge on-disk runs, as that would load them into memory.
         runs.retain(|run| !in_memory || run.path().is_none());
         if runs.len() <= RUNS_MAX {
             return;
@@ -237,7 +238,7 @@ impl Index {
         Ok(())
     }
 
-    /// Repeats `look` until it meets no broken run, and rebuilds each one it meets.
+    /// Calls `look`, rebuilding any broken run that it hits and retrying.
     fn look<T>(&self, look: impl Fn(&State) -> Result<T, Arc<Run>>) -> Result<T, IndexError> {
         loop {
             let looked = look(&self.state());
@@ -248,7 +249,7 @@ impl Index {
         }
     }
 
-    /// The best place of a chunk, in an intact pack if possible, else in a doubtful one.
+    /// The best location of a chunk, preferring an intact pack to a suspect one.
     pub fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<Found>, IndexError> {
         self.look(|state| state.find(kind, id))
     }
@@ -271,13 +272,13 @@ impl Index {
         })
     }
 
-    /// True if `id` is stored where every host finds it, according to a publisher that this key relies on. If
-    /// that is unknown, the answer is no, and the chunk is stored again.
+    /// True if a trusted publisher has stored `id` where every host can find it. Returns false if in doubt,
+    /// so that the chunk is stored again.
     pub fn contains(&self, id: &ChunkId) -> bool {
         self.look(|state| state.is_stored(id)).unwrap_or(false)
     }
 
-    /// From now on, relies on nothing that these keys published.
+    /// Stops trusting everything that `keys` published.
     pub fn revoke(&self, keys: impl IntoIterator<Item = [u8; 32]>) {
         self.state_mut().trust.revoke(keys);
     }
@@ -286,7 +287,7 @@ impl Index {
         self.state_mut().excluded.extend(names);
     }
 
-    /// From now on, ignores these rows, because the packs differ from them.
+    /// Ignores `rows` from now on, because they do not match the stored packs.
     pub fn disregard(&self, rows: impl IntoIterator<Item = PackRow>) {
         self.state_mut().misfits.extend(rows);
     }
@@ -306,7 +307,7 @@ impl Index {
         packs
     }
 
-    /// Every place of every chunk in the current index. Each is read once to verify it.
+    /// All locations of all chunks in the current index. Verifies every row first.
     pub fn all_places(&self) -> Result<Places, IndexError> {
         self.verify()?;
         Ok(Places::new(self.state().runs.clone()))
@@ -322,13 +323,13 @@ impl Index {
         self.state().described_by(|one| segments.contains(&one.name))
     }
 
-    /// Packs described by a publisher that this key relies on.
+    /// Packs described by a publisher that this key trusts.
     pub fn relied_on(&self) -> HashSet<PackName> {
         let state = self.state();
         state.described_by(|one| state.trust.covers(&one.publisher))
     }
 
-    /// Packs described by a publisher that everybody relies on, and by others too.
+    /// Packs described both by a universally trusted publisher and by one that is not.
     pub fn vouched(&self) -> HashSet<PackName> {
         let state = self.state();
         let others = state.described_by(|one| !state.trust.is_common(&one.publisher));
@@ -339,7 +340,8 @@ impl Index {
         others.into_iter().filter(|pack| common.contains(pack)).collect()
     }
 
-    /// Packs that not every key relies on, if there are keys that could use them.
+    /// Packs that no universally trusted publisher describes. Empty if all publishers trust each other and
+    /// none is revoked.
     pub fn unshared(&self) -> HashSet<PackName> {
         let state = self.state();
         let mut publishers: HashSet<Publisher> = HashSet::new();
@@ -384,7 +386,7 @@ impl Index {
         self.state().runs.iter().map(|run| run.chunk_count as u64).sum()
     }
 
-    /// Reads all rows once and rebuilds broken runs. Call it before [`Index::for_each`], which skips them.
+    /// Reads all rows and rebuilds broken runs. Call before [`Index::for_each`], which skips unreadable rows.
     pub fn verify(&self) -> Result<(), IndexError> {
         self.look(|state| {
             let is_broken = |run: &&Arc<Run>| run.rows().any(|row| row.is_err());

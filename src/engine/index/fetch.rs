@@ -16,13 +16,13 @@ use crate::store::key::Key;
 use crate::store::refetch::{Unread, get_verified};
 use crate::sys::parallel;
 
-/// Small segments that are fetched at once.
+/// Maximum number of segments fetched concurrently.
 const AT_ONCE: usize = 8;
-/// Total size of segments fetched at once; in memory each takes up to three times its length.
+/// Maximum total size of concurrent fetches. A segment takes up to three times its size in memory.
 const AT_ONCE_BYTES: u64 = 32 << 20;
 /// Rows collected from fetched segments before they become a run.
 const BATCH_CHUNKS: usize = 1 << 20;
-/// Most listings of the segments, if some vanish while they are read.
+/// Maximum number of times to list the segments, if some keep vanishing while they are read.
 const LISTINGS: usize = 5;
 
 /// Checks the signature of a segment, and returns who published its packs; the error says what is wrong.
@@ -45,7 +45,7 @@ pub struct Batch {
     pub rows: SegmentRows,
 }
 
-/// Result of reading one segment: a damaged one is not a failure, and `None` means that it has vanished.
+/// The result of reading one segment: `Ok(None)` if it has vanished, `Ok(Some(Err(_)))` if damaged.
 type Fetched = Result<Option<Result<(SegmentRows, Publisher), SegmentError>>, StoreError>;
 
 impl Segments {
@@ -59,8 +59,9 @@ impl Segments {
         Ok(listed.iter().filter_map(|meta| Some((segment_name(meta.key.as_str())?, meta.size))).collect())
     }
 
-    /// Reads the `listed` segments except those in `covered`, and passes them to `take` in batches. If one
-    /// vanishes, having been merged, they are listed again. Returns the last listing, and damaged segments.
+    /// Reads the `listed` segments except those in `covered`, and passes them to `take` in batches. If a
+    /// segment vanishes because it was merged, the listing is repeated. Returns the last listing and the
+    /// damaged segments.
     pub fn read(
         &self,
         mut listed: HashMap<SegmentName, u64>,

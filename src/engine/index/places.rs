@@ -1,7 +1,7 @@
-//! Every place of every chunk, for garbage collection.
+//! All locations of all chunks, for garbage collection.
 //!
-//! A look-up needs only one place. Garbage collection needs all of them to decide which packs can be deleted,
-//! and stores its marks as one bit per row, because there may be hundreds of millions of chunks.
+//! A look-up needs only one location. Garbage collection needs all of them to decide which packs can be
+//! deleted. It stores its marks as one bit per row, because there may be hundreds of millions of chunks.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -14,7 +14,7 @@ use crate::index::trust::Publisher;
 /// The runs of an index at one moment, with their rows numbered consecutively.
 #[derive(Debug, Default)]
 pub struct Places {
-    /// Each with the number of its first row.
+    /// Each run, with the number of its first row.
     runs: Vec<(usize, Arc<Run>)>,
     rows: usize,
 }
@@ -47,7 +47,7 @@ impl Places {
         self.rows
     }
 
-    /// Collects the places of `id` in `found`, always in the same order.
+    /// Collects the locations of `id` in `found`, always in the same order.
     pub fn find(&self, id: &ChunkId, found: &mut Vec<Place>) -> Result<(), Broken> {
         found.clear();
         for (first, run) in &self.runs {

@@ -21,10 +21,10 @@ pub struct PackRow {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BlockRow {
     pub pack: u32,
-    /// Offset of its frame in the pack's plaintext.
+    /// Offset of the block's frame in the pack's plaintext.
     pub offset: u32,
     pub frame_len: u32,
-    /// Bytes of its plaintext.
+    /// Bytes of the block's plaintext.
     pub raw_len: u32,
 }
 
@@ -54,7 +54,7 @@ pub struct Row {
 }
 
 impl Row {
-    /// Combines the rows of a segment.
+    /// Combines a segment's block row and chunk row.
     pub fn join(block: &BlockRow, chunk: &ChunkRow) -> Self {
         Self {
             id: chunk.id,
@@ -67,7 +67,7 @@ impl Row {
         }
     }
 
-    /// The chunk's location in `pack`; `None` if the numbers contradict each other.
+    /// The chunk's location in `pack`; `None` if the offsets and lengths are inconsistent.
     pub fn location(&self, pack: &PackRow) -> Option<Location> {
         let (offset, frame_len, raw_len) = (self.block_offset, self.frame_len, self.raw_len);
         let block = BlockRow { pack: self.pack, offset, frame_len, raw_len };

@@ -2,9 +2,9 @@
 //!
 //! A run holds the rows of one or more segments, sorted by chunk id. Memory holds only the filters and the
 //! first id of each group of [`GROUP_ROWS`] rows, about 11 bits per chunk. A look-up that passes the filter
-//! reads one group and verifies its checksum, so rows that the disk has changed are never used. Files are
-//! read, not mapped: if a file is truncated while in use, that is an error and not the end of the process. A
-//! run is a cache: [`Broken`] means that it must be rebuilt from its segments.
+//! reads one group and verifies its checksum, so rows corrupted on disk are never used. Files are read, not
+//! mapped, so that truncating a file in use causes an error instead of a crash. A run is a cache: [`Broken`]
+//! means that it must be rebuilt from its segments.
 
 use std::fs::File;
 use std::ops::Range;
@@ -31,7 +31,7 @@ pub const PACK_BYTES: usize = PACK_ROW_BYTES + 4;
 pub const GROUP_ROWS: usize = 64;
 /// Bytes of a group's entry: the first eight bytes of its first id, and the checksum of its rows.
 pub const GROUP_BYTES: usize = 16;
-/// Most chunks in one filter.
+/// Maximum chunks per filter.
 pub const PART_CHUNKS: usize = 1 << 20;
 /// Bytes of a part's entry: offset of its filter 8, length 8, descriptor 32.
 pub const PART_BYTES: usize = 48;
@@ -54,9 +54,9 @@ pub enum Storage {
 /// One run, for look-ups from any thread.
 pub struct Run {
     storage: Storage,
-    /// The segments it was made from.
+    /// The segments that the run was built from.
     pub sources: Vec<Origin>,
-    /// Its packs, each with the number of its source, or [`NO_SOURCE`].
+    /// The run's packs, each with its index in `sources`, or [`NO_SOURCE`].
     pub packs: Vec<(PackRow, u32)>,
     groups: Vec<(u64, u64)>,
     parts: Vec<Part>,
@@ -66,7 +66,7 @@ pub struct Run {
 }
 
 struct Part {
-    /// First eight bytes of its first id.
+    /// First eight bytes of the part's first id.
     first: u64,
     filter: Range<usize>,
     descriptor: [u8; DESCRIPTOR_BYTES],
@@ -115,7 +115,7 @@ impl Run {
         let last_len = groups_len.checked_add(filter_bytes)?.checked_add(parts_len)?;
         let rows_at = first_len.checked_add(HEADER_BYTES)?;
         let last_at = rows_at.checked_add(rows_len)?;
-        // Checked before memory is allocated: counts that do not fit the file's length are damage.
+        // Check the counts against the file's length before allocating, as they may be corrupt.
         if last_at.checked_add(last_len)? as u64 != storage.len()? {
             return None;
         }
@@ -165,7 +165,7 @@ impl Run {
         Rows { run: self, group: 0, read: Vec::new(), at: 0 }
     }
 
-    /// The chunk's location; `None` if the numbers contradict each other.
+    /// The chunk's location; `None` if the row is inconsistent.
     pub fn location(&self, row: &Row) -> Option<Location> {
         row.location(&self.packs.get(row.pack as usize)?.0)
     }
@@ -179,14 +179,14 @@ impl Run {
         self.find_row(id, &mut |_, _, place| accept(place))
     }
 
-    /// Like [`Run::find`], but also tells `accept` the number of the row, and who published the pack.
+    /// Like [`Run::find`], but also passes the row number and the pack's publisher to `accept`.
     pub fn find_row(
         &self,
         id: &ChunkId,
         accept: &mut dyn FnMut(usize, Option<&Publisher>, &Location) -> bool,
     ) -> Result<Option<Location>, Broken> {
         let key = filter_key(&id.0);
-        // Nearly always, a single part can hold the id, and its filter says no.
+        // Fast path: nearly always only one part could hold the id, and its filter rules the id out.
         let parts = self.parts.partition_point(|part| part.first <= key);
         match self.parts[..parts].last() {
             None => return Ok(None),

@@ -22,8 +22,8 @@ use crate::sys::file::{atomic_replace, create_private_dir};
 
 /// A source of rows for a run.
 pub enum Source<'a> {
-    /// Segments that were just fetched: their origins, their rows, and for each pack the index of its
-    /// segment. Packs with an index beyond those were described by their own directories.
+    /// Freshly fetched segments: their origins, their rows, and each pack's index into the origins. A pack
+    /// without a valid index was read from its own directory, not from a segment.
     Rows(&'a [Origin], &'a SegmentRows, &'a [u32]),
     /// An existing run, to be merged.
     Run(&'a Run),
@@ -32,7 +32,7 @@ pub enum Source<'a> {
 #[derive(Debug)]
 pub enum Unwritten {
     Disk(SysError),
-    /// The source with this number is a broken run.
+    /// The source at this index is a broken run.
     Source(usize),
 }
 
@@ -40,12 +40,12 @@ pub enum Unwritten {
 pub struct Keep<'a> {
     /// The segments in the repository.
     pub present: &'a HashSet<SegmentName>,
-    /// Packs that are described elsewhere, or deleted themselves.
+    /// Packs that are described elsewhere or have been deleted.
     pub needless: &'a HashSet<PackName>,
 }
 
 impl Source<'_> {
-    /// The segments it is made from.
+    /// The segments that this source was built from.
     pub fn origins(&self) -> &[Origin] {
         match self {
             Source::Rows(origins, ..) => origins,
@@ -79,7 +79,7 @@ pub fn write_run(directory: &Path, sources: &[Source<'_>], keep: &Keep<'_>) -> R
     create_private_dir(directory).map_err(Unwritten::Disk)?;
     let path = directory.join(format!("{}.run", hex::encode(&random_bytes::<16>())));
     let mut broken = None;
-    // Not synchronised: after a power cut, the checksums reveal missing data, and the run is rebuilt.
+    // No fsync is needed: after a power cut, the checksums reveal missing data and the run is rebuilt.
     let written = atomic_replace(&path, |file| {
         let mut out = BufWriter::with_capacity(1 << 20, file);
         match write_to(&mut out, sources, keep) {
@@ -128,7 +128,7 @@ impl From<io::Error> for Failed {
     }
 }
 
-/// The packs and segments of a new run, and the new number of each pack of each source.
+/// The packs and segments of a new run, with a map from each source's pack numbers to the new ones.
 #[derive(Default)]
 struct Head {
     sources: Vec<Origin>,
@@ -204,7 +204,7 @@ fn write_to(out: &mut (impl Write + Seek), sources: &[Source<'_>], keep: &Keep<'
     Ok(())
 }
 
-/// Passes all rows to `take` in the order of their ids, with the number of their source.
+/// Passes all rows to `take` in id order, each with the index of its source.
 fn merge(sources: &[Source<'_>], mut take: impl FnMut(usize, Row) -> io::Result<()>) -> Result<(), Failed> {
     let mut rows: Vec<_> = sources.iter().map(Source::rows).collect();
     let mut heads: Vec<Option<Row>> = vec![None; sources.len()];

@@ -17,7 +17,7 @@ use crate::pack::padding::pad_with_trailer;
 const MARK: &[u8; 8] = b"LBSEG\0\0\x01";
 /// Bytes of the Ed25519 signature that ends the body.
 const SIGNATURE_BYTES: usize = 64;
-/// zstd level of segments. Ids do not compress, and the rest does at any level.
+/// The zstd level for segments. Ids are incompressible, and the rest compresses well at any level.
 const LEVEL: i32 = 1;
 pub const SIGN_CONTEXT: &str = "segment";
 
@@ -35,7 +35,7 @@ pub struct SegmentHeader<C = serde_json::Value> {
     /// For merged segments: the certificate of the key that published the packs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub publisher: Option<C>,
-    /// For merged segments: the segments that it replaces.
+    /// For a merged segment: the segments that it replaces.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub replaces: Vec<SegmentName>,
 }
@@ -52,7 +52,7 @@ pub struct SegmentRows {
 pub struct Segment {
     pub header: SegmentHeader,
     pub rows: SegmentRows,
-    /// BLAKE3 of the body without the signature, which is the hash that was signed.
+    /// The signed hash: BLAKE3 of the body, excluding the signature.
     pub signed_hash: [u8; 32],
     /// The host's signature over `signed_hash`.
     pub signature: [u8; 64],
@@ -61,12 +61,12 @@ pub struct Segment {
 /// A segment that cannot be encoded or decoded.
 #[derive(Debug, thiserror::Error)]
 pub enum SegmentError {
-    /// It cannot be decrypted, or its bytes were altered.
+    /// The segment cannot be decrypted, or was altered.
     #[error("it does not decrypt")]
     Crypto(#[source] CryptoError),
     #[error("it does not decompress")]
     Compress(#[source] CompressError),
-    /// Its header is not valid JSON of the expected shape.
+    /// The header is not valid JSON of the expected shape.
     #[error("its header is damaged")]
     Header(#[source] serde_json::Error),
     #[error("it is damaged: {0}")]

@@ -40,7 +40,7 @@ impl SessionChunks {
     }
 
     fn shard(&self, id: &ChunkId) -> std::sync::MutexGuard<'_, HashSet<ChunkId>> {
-        // Each change to the set is complete, so it can be used after a panic.
+        // A panic cannot leave the set half-updated, so a poisoned lock is safe to use.
         self.shards[usize::from(id.0[31]) % SHARDS].lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -24,11 +24,11 @@ pub struct State {
     pub doubted: HashSet<PackName>,
     /// Packs that no segment in the repository describes, so that other hosts cannot find their chunks.
     pub undescribed: HashSet<PackName>,
-    /// Whose packs count as stored.
+    /// The publishers whose packs are trusted for deduplication.
     pub trust: Trust,
 }
 
-/// The best place of a chunk.
+/// The best location of a chunk.
 #[derive(Clone, Copy, Debug)]
 pub struct Found {
     pub place: Location,
@@ -37,7 +37,7 @@ pub struct Found {
 }
 
 impl State {
-    /// Calls `accept` with usable places of `id` and their publishers until one suits; fails on a broken run.
+    /// Offers each usable location of `id` to `accept` until it returns true; fails on a broken run.
     pub fn look_up(
         &self,
         id: &ChunkId,
@@ -58,7 +58,7 @@ impl State {
         !self.excluded.contains(&place.pack) && (self.misfits.is_empty() || !self.misfits.contains(&row()))
     }
 
-    /// The best place of the chunk `id` of this kind: in an intact pack if possible, else in a doubtful one.
+    /// The best location of chunk `id` of this kind, preferring intact packs to suspect ones.
     pub fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<Found>, Arc<Run>> {
         let mut best: Option<(bool, Found)> = None;
         self.look_up(id, &mut |_, place| {
@@ -78,7 +78,7 @@ impl State {
         Ok(best.map(|(_, found)| found))
     }
 
-    /// True if `id` is stored where every host finds it, according to a trusted publisher.
+    /// True if a trusted publisher lists `id` in an intact pack that every host can find.
     pub fn is_stored(&self, id: &ChunkId) -> Result<bool, Arc<Run>> {
         self.look_up(id, &mut |publisher, place| {
             self.is_good(&place.pack) && publisher.is_some_and(|one| self.trust.covers(one))
@@ -131,14 +131,14 @@ pub fn cached_runs(directory: &Path, present: &HashSet<SegmentName>) -> Vec<Arc<
     let mut covered = HashSet::new();
     let mut runs = Vec::new();
     for (count, run) in found {
-        // The run is still useful for packs of deleted segments, unless other runs cover them.
+        // Keep a run even if some of its segments were deleted, unless it overlaps a run already kept.
         let names = run.sources.iter().map(|origin| origin.name);
         let names: Vec<SegmentName> = names.filter(|name| present.contains(name)).collect();
         if count > 0 && !names.iter().any(|name| covered.contains(name)) {
             covered.extend(names);
             runs.push(Arc::new(run));
         } else if let Some(path) = run.path() {
-            // It is only a cache: a file that cannot be removed is checked again next time.
+            // Runs are only a cache: a file that cannot be removed is checked again next time.
             let _ = std::fs::remove_file(path);
         }
     }

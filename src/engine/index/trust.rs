@@ -1,8 +1,8 @@
-//! Decides whom a backup believes when a segment says that a chunk is already stored.
+//! Decides which publishers a backup trusts when a segment says that a chunk is already stored.
 //!
-//! A segment says which chunks a pack contains, but a stolen key can sign anything. So a backup relies on
-//! packs published by its own key, by keys in its own circle, and by restorers, who publish only what they
-//! have read. Readers need no such care: they compare what they read with its id, and try every place in the
+//! A segment says which chunks a pack contains, but a stolen key can sign anything. So a backup relies only
+//! on packs published by its own key, by keys in its own circle, and by restorers, who publish only what they
+//! have read. Readers need no such rule: they verify each chunk against its id, and try every location in the
 //! index.
 
 use std::collections::HashSet;
@@ -23,9 +23,9 @@ pub struct Publisher {
 pub struct Circle([u8; 16]);
 
 impl Circle {
-    /// For a key that no other relies on.
+    /// The circle of a key that no other key relies on.
     pub const ALONE: Circle = Circle([0; 16]);
-    /// For a restorer's key, which everybody relies on.
+    /// The circle of restorer keys, which every key relies on.
     pub const ALL: Circle = Circle([0xff; 16]);
 
     pub fn of_group(name: &str) -> Self {
@@ -66,7 +66,7 @@ pub struct Trust {
 }
 
 impl Trust {
-    /// The trust of the key `own`, before any revocation.
+    /// The initial trust settings for the key `own`, with nothing revoked.
     pub fn of(own: Publisher) -> Self {
         Self { own, revoked: HashSet::new() }
     }
@@ -75,12 +75,12 @@ impl Trust {
         self.own
     }
 
-    /// From now on, relies on none of `keys`.
+    /// Stops trusting `keys`.
     pub fn revoke(&mut self, keys: impl IntoIterator<Item = [u8; 32]>) {
         self.revoked.extend(keys);
     }
 
-    /// True if a chunk counts as stored because `publisher` says so.
+    /// True if `publisher` is trusted when it claims that a chunk is stored.
     pub fn covers(&self, publisher: &Publisher) -> bool {
         let is_close = publisher.key == self.own.key
             || publisher.circle == Circle::ALL

@@ -1,15 +1,15 @@
-//! Limits the memory that all objects in progress take together.
+//! Limits the total memory used by objects that are being processed.
 
 use std::sync::{Condvar, Mutex, PoisonError};
 
-/// A number of bytes to share; a larger request waits for all of it.
+/// A shared pool of bytes. A request larger than the pool waits for the whole pool.
 pub struct Budget {
     left: Mutex<u64>,
     freed: Condvar,
     all: u64,
 }
 
-/// Returns its bytes when dropped.
+/// A reservation, released when dropped.
 pub struct Held<'a>(&'a Budget, u64);
 
 impl Budget {

@@ -1,7 +1,8 @@
-//! Judges objects that too few replicas have: did the others lose them, or were they deleted on purpose?
+//! Decides whether under-replicated objects were lost by the other replicas or deleted on purpose.
 //!
-//! Listings cannot tell, and the two need opposite answers: what was lost must be copied back, and what
-//! `prune` deleted while a replica was away must not. The signed records and the snapshots' trees can.
+//! Lost objects must be copied back, whereas objects that `prune` deleted while a replica was offline must
+//! not. Listings cannot distinguish the two cases, so this module uses the signed records and the snapshots'
+//! trees.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -20,7 +21,7 @@ use crate::repo::snapshot::{self, Snapshot, snapshot_key};
 use crate::repo::visible::Visibility;
 use crate::repo::{epoch_store, spare};
 
-/// Keys of objects. One that cannot be judged is in neither set.
+/// Object keys by verdict. An object that cannot be classified is in neither set.
 #[derive(Clone, Debug, Default)]
 pub struct Ruling {
     pub needed: BTreeSet<String>,
@@ -33,12 +34,12 @@ impl Ruling {
     }
 }
 
-/// Whether a snapshot may be lost with the object `key`.
+/// True if losing the object `key` could mean losing a snapshot.
 pub fn holds_data(key: &str) -> bool {
     pack_name(key).is_some() || snapshot::parse_key(key).is_some()
 }
 
-/// Judges the objects `keys`; needs a maintainer's key. Reads all trees if there are packs among them.
+/// Classifies `keys`; needs a maintainer's key. Reads all trees if `keys` includes packs or segments.
 pub fn judge(
     repository: &Repository,
     keys: &BTreeSet<String>,
@@ -58,7 +59,7 @@ pub fn judge(
         knows_all &= entry.snapshot.is_ok() || !is_valid;
         ruling.add(snapshot_key(&entry.host, &entry.id), is_valid);
         valid.extend(is_valid.then_some(entry.id));
-        // Forgotten ones too: they can be brought back.
+        // Include forgotten snapshots, which can still be brought back.
         shown.extend(entry.snapshot.ok().filter(|_| is_valid));
     }
     let spent = visibility.decisions.spent(&valid);
@@ -69,7 +70,7 @@ pub fn judge(
             || spent.iter().any(|one| one.as_str() == key)
     };
     ruling.garbage.extend(keys.iter().filter(is_spent).cloned());
-    // A `forget` that too few replicas took has failed, and must not be completed here.
+    // A `forget` that reached too few replicas has failed, and must not be completed here.
     for decision in visibility.decisions.all.iter().filter(|one| one.deed != Deed::Forget) {
         let name = format!("{}{}", forget::PREFIX, decision.name);
         ruling.needed.extend(keys.iter().filter(|key| key.starts_with(&name) && !is_spent(key)).cloned());
@@ -78,7 +79,7 @@ pub fn judge(
         let survey = repository.clone().survey_all()?;
         let packs: HashSet<PackName> = keys.iter().filter_map(|key| pack_name(key)).collect();
         let needed = needed_packs(&survey, &shown, &packs, &visibility, interrupt)?;
-        // Nobody knows what a lost or damaged snapshot needs, so no data is called garbage then.
+        // A lost or damaged snapshot could need any pack, so in that case no data is classed as garbage.
         knows_all &= needed.is_some();
         let mut rule = |key, is_needed| {
             if is_needed || knows_all {

@@ -32,18 +32,18 @@ use crate::store::key::Key;
 /// The result of a repair, or of its dry run.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct RepairReport {
-    /// Small objects and spare copies that were damaged or missing, each written again from the other.
+    /// Damaged or missing small objects and spare copies that were rewritten from their counterpart.
     pub objects_mended: Vec<String>,
-    /// Objects that had been deleted, and whose spare copies are deleted now.
+    /// Deleted objects whose leftover spare copies were removed.
     pub leftovers_deleted: Vec<String>,
-    /// Decisions that were given up because no copy is intact.
+    /// Decisions that were discarded because no copy is intact.
     pub decisions_dropped: u64,
-    /// Forgotten snapshots that are shown again, because such a decision may have taken them back.
+    /// Forgotten snapshots made visible again, because a discarded decision may have reinstated them.
     pub snapshots_returned: u64,
     /// Other small objects without an intact copy.
     pub objects_lost: Vec<String>,
     pub segments_replaced: u64,
-    /// Packs that no readable segment contained, and that are in the index again.
+    /// Packs that were re-indexed because no readable segment described them.
     pub packs_indexed: u64,
     /// Packs that are damaged or incomplete, with the reason; they are left alone.
     pub packs_unusable: Vec<(PackName, String)>,
@@ -51,8 +51,8 @@ pub struct RepairReport {
     pub packs_lost: Vec<PackName>,
 }
 
-/// Compares the config, key slots, epoch records and decisions with their spare copies, and writes again what
-/// is damaged or missing of either.
+/// Compares the config, key slots, epoch records and decisions with their spare copies, and rewrites
+/// whichever of each pair is damaged or missing.
 pub fn repair_small(
     repository: &Repository,
     report: &mut RepairReport,
@@ -94,7 +94,7 @@ pub fn repair_small(
         }
         report.objects_mended.push(name.into());
     }
-    // An exported key knows later keys of the repository even if their list is lost.
+    // An exported key holds the later key generations, so their list can be rebuilt if it is lost.
     let generations = &repository.config().public.generations;
     let newest = generations.len() as u32;
     if newest > generations::newest(client)?.unwrap_or(1) {
@@ -106,8 +106,8 @@ pub fn repair_small(
     Ok(())
 }
 
-/// Deletes a decision that nobody can read. It may have taken forgotten snapshots back, so all that are still
-/// there are shown again; returns how many.
+/// Deletes an unreadable decision. Because it may have undone a `forget`, all forgotten snapshots that still
+/// exist are made visible again. Returns their number.
 fn drop_decision(repository: &Repository, key: &Key, now: Timestamp) -> Result<u64, CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let decisions = Decisions::read(client, keyring)?;
@@ -167,15 +167,15 @@ pub fn repair_index(
     if !rows.packs.is_empty() {
         segments::write(repository, &mut rows, publisher, damaged.clone())?;
     }
-    // Removed only now that everything in them is in the index again.
+    // Delete the damaged segments last, once their packs have been re-indexed.
     for name in damaged {
         repository.client().delete(&Key::new(segment_key(&name))?)?;
     }
     Ok(report)
 }
 
-/// Packs that are missing or damaged, and have contents that no other pack has, unless somebody has accepted
-/// that. One replica is enough to have a pack.
+/// Missing or damaged packs whose contents exist in no other pack, excluding accepted losses. A pack is
+/// present if any replica has it.
 pub fn lost_packs(repository: &Repository) -> Result<Vec<PackName>, CollectError> {
     let deleted = epoch_store::standing(repository.client(), repository.keyring())?.excluded;
     let Survey { indexed, stored } = repository.clone().survey_all()?;

@@ -1,14 +1,12 @@
-//! Decides which snapshots of a job to keep, without any input or output.
+//! Decides which snapshots of a job to keep. Performs no I/O.
 //!
 //! The newest snapshot of each period is kept. A count (`7`) includes only periods that have a snapshot; an
 //! interval (`14d`) ends now. If a job has stopped, an interval alone would eventually forget everything, so
-//! the newest three snapshots always stay. A policy never forgets more than a share of the snapshots at once,
-//! the youngest first, so that somebody who floods a repository with new snapshots cannot push out the good
-//! old ones.
+//! the newest three snapshots always stay. One run forgets only a limited share of the snapshots, newest
+//! first, so that flooding a repository with new snapshots cannot push out the good old ones.
 //!
-//! Snapshots that a wrong clock has dated in the future stay, but are ignored otherwise: they would replace
-//! all that are made until then. The same goes for snapshots that may turn out not to count when a running
-//! collection of garbage ends: they must not push out good ones.
+//! Two kinds of snapshot are kept but otherwise ignored, so that they cannot displace good ones: those that a
+//! wrong clock has dated in the future, and those that a running garbage collection may yet invalidate.
 
 pub mod groups;
 pub mod interval;
@@ -24,12 +22,12 @@ use crate::maintain::retention::interval::{Interval, Keep};
 use crate::maintain::retention::order::{Numbered, Place, newest_first, places};
 use crate::text::zone::Zone;
 
-/// Snapshots that are kept in addition to those of the intervals.
+/// Number of newest snapshots that are always kept when the policy uses intervals.
 const NEWEST_KEPT: usize = 3;
 const PROTECTED: &str = "protected";
-/// This many snapshots may always be forgotten at once, however few there are.
+/// One run may always forget this many snapshots, even if that exceeds the percentage limit.
 pub const FORGET_MIN: usize = 10;
-/// The highest percentage of snapshots that is forgotten at once, unless the policy sets another.
+/// Default limit on the percentage of snapshots forgotten in one run.
 pub const FORGET_SHARE_PERCENT: f64 = 25.0;
 
 /// The periods that a rule can use.
@@ -57,7 +55,7 @@ impl Period {
         }
     }
 
-    /// The number of the period that contains `time`.
+    /// A key that identifies the period containing `time`.
     fn of(self, time: Timestamp, zone: Zone) -> [i64; 4] {
         let clock: NaiveDateTime = zone.clock(time.seconds).unwrap_or_default();
         let (year, month, day) = (i64::from(clock.year()), i64::from(clock.month()), i64::from(clock.day()));
@@ -82,15 +80,15 @@ impl Period {
 /// The policy: how many snapshots to keep for which periods.
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
-    /// Keep this many of the newest.
+    /// Keep this many of the newest snapshots.
     pub last: Option<u32>,
-    /// Keep all that are younger than this.
+    /// Keep all snapshots younger than this.
     pub within: Option<Interval>,
-    /// Keep one per period.
+    /// Keep one snapshot per period.
     pub periods: BTreeMap<Period, Keep>,
-    /// Keep all with one of these tags.
+    /// Keep all snapshots with any of these tags.
     pub tags: Vec<String>,
-    /// The time zone in which days begin; this machine's if none.
+    /// The time zone for period boundaries; defaults to this machine's.
     pub zone: Option<Zone>,
     /// The highest percentage of snapshots that may be forgotten at once.
     pub max_forget_percent: Option<f64>,
@@ -99,7 +97,7 @@ pub struct Policy {
 }
 
 impl Policy {
-    /// Whether it has no rule for keeping anything: then it must not be used to forget anything.
+    /// True if the policy has no keep rules. Such a policy must not forget anything.
     pub fn is_empty(&self) -> bool {
         self.last.unwrap_or(0) == 0
             && self.within.is_none()
@@ -122,9 +120,9 @@ pub struct Candidate {
     pub bytes: u64,
     /// A garbage collection may still find that the snapshot is void.
     pub is_undecided: bool,
-    /// Whether everything was there and could be read.
+    /// True if the backup had no missing sources and no read errors.
     pub is_whole: bool,
-    /// Its number, if its machine made it here.
+    /// The snapshot's sequence number, if its machine backed up directly to this repository.
     pub numbered: Option<Numbered>,
 }
 
@@ -133,11 +131,11 @@ pub struct Candidate {
 pub struct Verdict {
     pub id: SnapshotId,
     pub is_forgotten: bool,
-    /// Why it stays, or which one replaces it.
+    /// Why the snapshot is kept, or which snapshot supersedes it.
     pub why: String,
 }
 
-/// Decides about the snapshots of one job on one host, sorted from old to new; the result is in the same
+/// Applies `policy` to the snapshots of one job on one host, given oldest first; the result is in the same
 /// order. An empty policy forgets nothing.
 pub fn judge(
     policy: &Policy,
@@ -169,14 +167,14 @@ pub fn judge(
 struct Judging<'a> {
     policy: &'a Policy,
     snapshots: &'a [Candidate],
-    /// Indices of the snapshots, from new to old, without those from the future and undecided ones.
+    /// Snapshot indices, newest first, excluding future-dated and undecided snapshots.
     order: Vec<usize>,
     places: Vec<Place>,
     now: Timestamp,
     zone: Zone,
     /// Why each snapshot stays.
     reasons: Vec<Vec<String>>,
-    /// The period for which another snapshot, given by its index, is kept instead.
+    /// For each superseded snapshot: the period, and the index of the snapshot kept instead.
     stands_for: Vec<Option<(Period, usize)>>,
 }
 
@@ -215,7 +213,7 @@ impl Judging<'_> {
         }
     }
 
-    /// Keeps one snapshot of each period instead of the others: the newest, unless its date was chosen.
+    /// Keeps the newest snapshot of each period, preferring snapshots that were not backdated.
     fn by_period(&mut self, period: Period, keep: Keep) {
         let (begin, count) = match keep {
             Keep::Count(count) => (i64::MIN, count as usize),
@@ -254,7 +252,7 @@ impl Judging<'_> {
             self.reasons.iter_mut().for_each(|reasons| reasons.push(why.into()));
         }
         self.keep_last_before_loss();
-        // A file that cannot be read any more must not cause its only copy to be forgotten.
+        // Keep the newest complete snapshot: it may hold the only copy of a file that is now unreadable.
         let whole = self.newest_first().find(|at| self.snapshots[*at].is_whole);
         if let Some(at) = whole.filter(|at| self.reasons[*at].is_empty()) {
             self.reasons[at].push("the newest complete one".into());
@@ -267,9 +265,10 @@ impl Judging<'_> {
         }
     }
 
-    /// Keeps the last snapshot before the sources shrank to less than half: a disk that is not mounted, or
-    /// files that were deleted by mistake, must not cause the only copies to be forgotten. A tenth is enough
-    /// after an incomplete backup, which then stays as well: without it, nothing would show the reason.
+    /// Keeps the last snapshot before the sources shrank by more than half, so that an unmounted disk or an
+    /// accidental deletion cannot cause the only copies to be forgotten. After an incomplete backup,
+    /// shrinking by a tenth is enough. The incomplete snapshot is then kept too, so that later runs reach the
+    /// same verdict.
     fn keep_last_before_loss(&mut self) {
         let (mut newer, mut incomplete) = (None, None);
         for at in self.newest_first() {
@@ -308,9 +307,9 @@ impl Judging<'_> {
     }
 }
 
-/// The snapshots of a job that are left after `seconds` if the policy is applied once a day and backups
-/// continue at the present rate: their times from old to new. Empty if there are fewer than two snapshots,
-/// because the rate is unknown then.
+/// Predicts the times of a job's snapshots, oldest first, after `seconds` of backing up at the current rate
+/// and applying the policy daily. Returns nothing if there are fewer than two snapshots to derive the rate
+/// from.
 pub fn simulate(policy: &Policy, snapshots: &[Candidate], now: Timestamp, seconds: i64) -> Vec<Timestamp> {
     let mut gaps: Vec<i64> =
         snapshots.windows(2).map(|pair| pair[1].time.seconds - pair[0].time.seconds).collect();

@@ -12,13 +12,13 @@ const MARK: &[u8; 4] = b"LBPD";
 /// First bytes of the trailer.
 const TRAILER_MARK: &[u8; 4] = b"LBPT";
 const VERSION: u8 = 1;
-/// Bytes of the directory before its blocks.
+/// Size of the directory's header, which precedes the block rows.
 const HEADER_BYTES: usize = 16;
-/// Bytes of a block's row.
+/// Size of a block row.
 const BLOCK_BYTES: usize = 12;
-/// Bytes of a chunk's row.
+/// Size of a chunk row.
 const CHUNK_BYTES: usize = 36;
-/// Bytes of the trailer, the last of a pack's plaintext.
+/// Size of the trailer at the end of a pack's plaintext.
 pub const TRAILER_BYTES: usize = 24;
 
 /// An invalid directory or trailer.
@@ -31,9 +31,9 @@ pub struct DirectoryError(pub &'static str);
 pub struct Block {
     /// Offset of the zstd frame in the pack's plaintext.
     pub offset: u32,
-    /// Bytes of the zstd frame.
+    /// Compressed size in bytes.
     pub frame_len: u32,
-    /// Bytes of the block itself.
+    /// Uncompressed size in bytes.
     pub raw_len: u32,
     /// Ids and lengths of the chunks, in order; the lengths add up to `raw_len`.
     pub chunks: Vec<(ChunkId, u32)>,
@@ -131,12 +131,12 @@ fn decode_block(offset: u64, blocks: &mut &[u8], chunks: &mut &[u8]) -> Result<B
     Ok(Block { offset, frame_len, raw_len, chunks: list })
 }
 
-/// The location of a pack's directory frame: the last bytes of its plaintext.
+/// The last bytes of a pack's plaintext, which locate its directory frame.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trailer {
     /// Offset of the directory's frame in the pack's plaintext.
     pub directory_offset: u64,
-    /// Its length, including the header.
+    /// Length of the directory's frame, including its header.
     pub directory_len: u32,
 }
 

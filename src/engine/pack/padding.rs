@@ -1,10 +1,11 @@
-//! Padding by Padmé (Nikitin et al., "Reducing Metadata Leakage from Encrypted Files", PETS 2019).
+//! Padmé padding (Nikitin et al., "Reducing Metadata Leakage from Encrypted Files", PETS 2019).
 //!
-//! A length reveals at most O(log log n) bits of the true one. That costs 12 % at most, and 3 % for packs.
+//! A padded length leaks at most O(log log n) bits of the true length. The overhead is at most 12 %, and 3 %
+//! for packs.
 
 /// Magic number of the skippable frame that holds padding (and a pack's trailer).
 pub const PADDING_MAGIC: u32 = 0x184D_2A5D;
-/// Bytes of a skippable frame before its content.
+/// Size of a skippable frame's header.
 pub const SKIPPABLE_HEADER_BYTES: usize = 8;
 
 pub fn padded_len(len: u64) -> u64 {

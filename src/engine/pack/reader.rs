@@ -19,7 +19,7 @@ pub enum PackError<E: std::error::Error + 'static> {
     /// The range could not be fetched.
     #[error("it cannot be fetched")]
     Fetch(#[source] E),
-    /// It cannot be decrypted, or its bytes were altered.
+    /// The pack cannot be decrypted, or its bytes were altered.
     #[error("it does not decrypt")]
     Crypto(#[source] CryptoError),
     #[error(transparent)]
@@ -28,7 +28,6 @@ pub enum PackError<E: std::error::Error + 'static> {
     Block(#[source] CompressError),
     #[error("chunk {0} does not match its id")]
     Chunk(ChunkId),
-    /// No pack can have this size.
     #[error("no pack can be {0} bytes long")]
     Length(u64),
 }
@@ -57,7 +56,7 @@ impl PackReader {
         Ok(Self { header, sealed_len, plain_len })
     }
 
-    /// The bytes of the object that contain `plain`, a range of its plaintext.
+    /// The ciphertext range that covers the plaintext range `plain`.
     pub fn sealed_range<E: std::error::Error>(&self, plain: Range<u64>) -> Result<Range<u64>, PackError<E>> {
         self.header.sealed_range(plain, self.sealed_len).map_err(PackError::Crypto)
     }
@@ -109,8 +108,8 @@ impl PackReader {
         decompressor.decompress(&frame, raw_len as usize).map_err(PackError::Block)
     }
 
-    /// Like [`PackReader::read_block`] for a damaged block: the result is right up to the damage, and the
-    /// rest of it is anything. The caller has to verify each chunk.
+    /// Like [`PackReader::read_block`], but for a damaged block: the result is correct up to the damage and
+    /// arbitrary after it. The caller must verify each chunk.
     pub fn read_damaged_block<E: std::error::Error>(
         &self,
         frame: Range<u64>,
@@ -158,7 +157,7 @@ pub fn pack_key(name: &PackName) -> String {
     format!("packs/{}/{}", &name[..2], name)
 }
 
-/// Whether writers give such names to packs of trees. Used to decide if segments contradict each other.
+/// True if the name marks a pack of trees. Breaks the tie when segments disagree on a pack's kind.
 pub fn is_meta_name(name: &PackName) -> bool {
     name.0[0] < 0x10
 }

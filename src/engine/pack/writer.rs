@@ -40,7 +40,8 @@ impl PackWriter {
     pub fn push(&mut self, frame: &[u8], raw_len: u32, chunks: Vec<(ChunkId, u32)>) {
         debug_assert_eq!(chunks.iter().map(|(_, len)| u64::from(*len)).sum::<u64>(), u64::from(raw_len));
         if self.plain.capacity() == 0 {
-            // Allocated in full: unused memory costs nothing, and the pack is encrypted in place.
+            // Allocate the full size up front: untouched memory costs nothing, and the pack is encrypted in
+            // place.
             self.plain = recycle::take(limits::PACK_TARGET_BYTES / 8 * 9);
         }
         // A pack is finished long before it reaches 4 GiB (see `is_full`), so offsets fit.

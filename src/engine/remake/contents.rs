@@ -1,8 +1,8 @@
-//! Transfers the contents of one file to another repository: cuts them into new chunks, or copies them chunk
-//! by chunk if both repositories use the same chunk ids.
+//! Transfers the contents of one file to another repository: rechunks them, or copies them chunk by chunk if
+//! both repositories use the same chunk ids.
 //!
-//! Lost parts become holes, and the entry says so: the rest of a large file is still useful, and a restore
-//! names the file and ends with a status other than 0.
+//! Lost parts become holes, because the rest of a large file is still useful. The entry records the loss, so
+//! a restore reports the file and exits with a non-zero status.
 
 use bytes::Bytes;
 
@@ -12,15 +12,15 @@ use crate::remake::sink::Sink;
 use crate::repo::tree::Entry;
 use crate::text::format;
 
-/// Bytes of contents that are cut at a time.
+/// Bytes to buffer before chunking.
 const CUT_BYTES: usize = 4 << 20;
 
-/// A file whose contents are arriving.
+/// A file that is being transferred.
 pub struct Contents {
     entry: Entry,
     is_cut_anew: bool,
     ids: Vec<ChunkId>,
-    /// Contents that have not been cut yet.
+    /// Data that has not been chunked yet.
     buffer: Vec<u8>,
     /// Bytes of contents so far, including lost ones.
     position: u64,
@@ -40,7 +40,7 @@ impl Contents {
         &self.entry.name
     }
 
-    /// True if any part was lost on the way.
+    /// True if any part could not be read from the source.
     pub fn is_incomplete(&self) -> bool {
         !self.lost.is_empty()
     }
@@ -58,7 +58,7 @@ impl Contents {
         }
     }
 
-    /// Adds the next chunk, which the other repository already has.
+    /// Adds the next chunk by id, when the target repository already has it.
     pub fn push_known(&mut self, id: ChunkId, len: u32) {
         self.position += u64::from(len);
         self.ids.push(id);
@@ -95,8 +95,8 @@ impl Contents {
     }
 }
 
-/// The holes of a file of `size` bytes, after the `lost` parts of its contents have become holes too. The
-/// positions of lost parts do not include holes, like those of chunks.
+/// Merges the `lost` ranges into the `holes` of a file of `size` bytes. Offsets in `lost`, like chunk
+/// offsets, count only data and skip holes.
 fn with_lost(size: u64, holes: &[(u64, u64)], lost: &[(u64, u64)]) -> Vec<(u64, u64)> {
     let mut all = holes.to_vec();
     // For each stretch of data between two holes: its start in the file and in the contents.

@@ -1,15 +1,15 @@
 //! Copies snapshots to another repository.
 //!
-//! A copy names the original snapshot, so that nothing is copied twice, whichever machine copies, and in
-//! whichever direction. The oldest snapshots come first, and each copy is the reference for the next one, so
-//! that only changes are read. If both repositories use the same chunk ids, contents that the other one
-//! already has are not read at all; otherwise they are cut and encrypted again.
+//! Each copy records its original snapshot, so nothing is copied twice, by any machine or in either
+//! direction. Snapshots are copied oldest first, and each copy is the reference for the next, so only changes
+//! are read. If both repositories use the same chunk ids, contents that the target already has are not read
+//! at all; otherwise they are rechunked and re-encrypted.
 //!
-//! A copy that lacks damaged data has more faults than its original. It is repeated until it is complete, and
-//! each better copy replaces the previous one.
+//! If source data is damaged, the copy has more faults than its original. Later runs retry until the copy is
+//! complete, and each better copy replaces the previous one.
 //!
-//! Only snapshots signed by a maintainer or restorer count as copies, so that a stolen writer's key cannot be
-//! used to replace one by something else.
+//! Only snapshots signed by a maintainer or restorer are recognised as copies, so that a stolen writer key
+//! cannot pass off other data as a copy.
 
 use std::collections::{HashMap, HashSet};
 
@@ -41,26 +41,26 @@ use crate::repo::visible::Visibility;
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "lowercase", tag = "result")]
 pub enum Fate {
-    /// It was copied now.
+    /// Copied in this run.
     Copied {
         copy: SnapshotId,
         stored_bytes: u64,
         /// Entries that could not be read, and are incomplete in the copy.
         lost: Losses,
     },
-    /// Dry run: it would be copied.
+    /// Dry run: the snapshot would be copied.
     Planned,
-    /// The other repository already has it.
+    /// The target already has a copy.
     Present { copy: SnapshotId },
-    /// The other repository has it without data that is damaged here, and no more of that can be read now.
+    /// The target's copy lacks data that is damaged in the source, and this run could not improve it.
     Incomplete { copy: SnapshotId, lost: Losses },
-    /// The other repository had it, but it was forgotten there.
+    /// The target had a copy, but it was forgotten there.
     Forgotten { copy: SnapshotId },
-    /// No part of it can be read.
+    /// No part of the snapshot can be read.
     Unreadable { why: String },
 }
 
-/// A snapshot of the other repository.
+/// A snapshot in the target repository.
 #[derive(Clone, Debug)]
 struct Copy {
     snapshot: Snapshot,
@@ -68,8 +68,8 @@ struct Copy {
 }
 
 impl Copy {
-    /// True if this copy of `original` lacks data that could not be read. A rewritten copy also lacks what
-    /// somebody removed, which must not be restored.
+    /// True if this copy of `original` lacks data that could not be read. False for a rewritten copy, because
+    /// copying again would bring back what was deliberately removed.
     fn lacks(&self, original: &Snapshot) -> bool {
         let Copy { snapshot, is_forgotten } = self;
         !is_forgotten
@@ -78,7 +78,7 @@ impl Copy {
             && snapshot.faults > original.faults
     }
 
-    /// Of several copies, the one with the lowest rank counts.
+    /// Orders several copies of one snapshot: the lowest rank wins.
     fn rank(&self) -> (bool, bool, u64) {
         (self.is_forgotten, self.snapshot.replaces.is_none(), self.snapshot.faults)
     }
@@ -92,7 +92,7 @@ pub struct Copier<'a> {
     snapshots: &'a [Snapshot],
     target: Target<'a>,
     copies: HashMap<Origin, Copy>,
-    /// Incomplete copies for which the other repository has a better one.
+    /// Incomplete copies superseded by a better copy in the target.
     outdone: Vec<SnapshotId>,
     /// Protected snapshots of both repositories.
     protected: HashMap<SnapshotId, Option<Timestamp>>,
@@ -100,7 +100,7 @@ pub struct Copier<'a> {
 }
 
 impl<'a> Copier<'a> {
-    /// Compares `snapshots`, all visible ones in the repository of `reading`, with those in `target`.
+    /// Compares `snapshots` with those in `target`. Pass all visible snapshots of the source.
     pub fn new(
         reading: &'a Reading<'a>,
         snapshots: &'a [Snapshot],
@@ -129,7 +129,7 @@ impl<'a> Copier<'a> {
                     Some(known) if known.rank() < copy.rank() => (known, Some(copy)),
                     known => (copy, known),
                 };
-                // An interrupted run has left both.
+                // An interrupted run may have left both copies; the worse one is to be forgotten.
                 outdone.extend(worse.filter(|one| one.lacks(&better.snapshot)).map(|one| one.snapshot.id));
                 copies.insert(name, better);
             }
@@ -141,7 +141,7 @@ impl<'a> Copier<'a> {
         Ok(Self { reading, context, snapshots, target, copies, outdone, protected, shares_ids })
     }
 
-    /// True if both repositories use the same chunk ids, so that no file has to be cut again.
+    /// True if both repositories use the same chunk ids, so that no file needs rechunking.
     pub fn shares_chunks(&self) -> bool {
         self.shares_ids
     }
@@ -156,15 +156,13 @@ impl<'a> Copier<'a> {
         }
     }
 
-    /// True if the other repository has a copy of a later snapshot of the same job and host, but none of
-    /// this one.
+    /// True if the target lacks `snapshot` but has a later snapshot of the same job and host.
     pub fn has_later(&self, snapshot: &Snapshot) -> bool {
         if self.copy_of(snapshot).is_some() {
             return false;
         }
         let own = series(snapshot);
-        // The sequence number is compared too, because a wrong clock may have dated an earlier one in the
-        // future.
+        // Compare sequence numbers too: a wrong clock may have dated an earlier snapshot in the future.
         let is_later = |one: &&Snapshot| {
             one.time >= snapshot.time && one.sequence >= snapshot.sequence && series(one) == own
         };
@@ -188,7 +186,7 @@ impl<'a> Copier<'a> {
         })
     }
 
-    /// Copies `snapshot`, unless the other repository has a complete copy.
+    /// Copies `snapshot`, unless the target already has a complete copy.
     pub fn copy(&mut self, snapshot: &Snapshot) -> Result<Fate, RemakeError> {
         match self.plan(snapshot) {
             Fate::Planned => {}
@@ -243,14 +241,14 @@ impl<'a> Copier<'a> {
             .map_or(Ok(()), |(id, until)| self.target.protect(id, *until))
     }
 
-    /// Whether `target` has the root tree of every copy. Nothing else shows a loss of packs with their index.
+    /// Whether `target` has every copy's root tree: the only way to notice packs lost along with their index.
     pub fn has_roots(&self, target: &IndexedRepository) -> bool {
         let shown = self.copies.values().filter(|copy| !copy.is_forgotten);
         let mut ids = shown.filter_map(|copy| copy.snapshot.root.read()).flat_map(|root| root.ids);
         ids.all(|id| target.locate(ChunkKind::Meta, &id).is_ok())
     }
 
-    /// Stores again what the other repository has lost of its copy of `snapshot`, unless that was rewritten.
+    /// Re-uploads data that the target has lost from its copy of `snapshot`. Skips rewritten copies.
     pub fn heal(&mut self, snapshot: &Snapshot) -> Result<(), RemakeError> {
         if self.copy_of(snapshot).is_none_or(|copy| copy.snapshot.replaces.is_some()) {
             return Ok(());
@@ -299,7 +297,7 @@ fn transfer(
     })
 }
 
-/// The attachments; those that have lost a part are marked.
+/// Returns `attachments`, with a fault set on each that has lost data.
 fn with_losses(attachments: &[Attachment], lost: &Losses) -> Vec<Attachment> {
     let mut attachments = attachments.to_vec();
     for attachment in &mut attachments {

@@ -67,7 +67,7 @@ impl From<BrowseError> for RemakeError {
     }
 }
 
-/// Errors that backups have as well.
+/// Converts errors that also occur in backups by way of `BackupError`.
 macro_rules! through_backup {
     ($($error:ty),*) => { $(
         impl From<$error> for RemakeError {

@@ -21,7 +21,7 @@ use crate::base::time::Clock;
 pub struct Context<'a> {
     pub monitor: &'a dyn Monitor,
     pub clock: &'a dyn Clock,
-    /// Threads for reading, and as many for writing; at least 1.
+    /// Number of threads for each of reading and writing; at least 1.
     pub threads: usize,
     /// The program's version, for the snapshots' records.
     pub tool: Arc<str>,

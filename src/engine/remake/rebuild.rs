@@ -13,7 +13,7 @@ use crate::repo::lookup::show;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::tree::{ChunkList, Entry, LeftOut, TreeError, encode_entry};
 
-/// Most losses listed by name; all are counted.
+/// Maximum losses listed by name; the rest are only counted.
 const NAMED_MAX: usize = 1000;
 
 /// Data of the snapshot that the copy lacks.
@@ -24,14 +24,14 @@ pub struct Loss {
     pub why: String,
 }
 
-/// The first losses, and their number.
+/// The first `NAMED_MAX` losses and the total count.
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize)]
 pub struct Losses {
     pub named: Vec<Loss>,
     pub count: u64,
 }
 
-/// A directory whose entries are arriving.
+/// A directory that is being rebuilt.
 struct Dir {
     entry: Option<Entry>,
     left_out: LeftOut,
@@ -85,7 +85,7 @@ impl<'b, 's> Rebuild<'b, 's> {
                     _ => None,
                 };
                 if let Some(file) = &mut self.file {
-                    // If the length is unknown, the wrong total is reported at the end of the file.
+                    // An unknown length is taken as 0; `Contents::finish` then reports the size mismatch.
                     file.lose(len.or(missing).unwrap_or(0));
                 }
             }

@@ -23,7 +23,7 @@ use crate::repo::lookup::show;
 use crate::repo::snapshot::{RootChunks, Snapshot, Statistics};
 use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut, encode_entry};
 
-/// Most paths listed for one snapshot; all are counted.
+/// Maximum paths listed per snapshot; the rest are only counted.
 const NAMED_MAX: usize = 1000;
 
 #[derive(Clone, Debug, Default)]
@@ -40,7 +40,7 @@ pub struct Removed {
     /// The first thousand, for display.
     pub paths: Vec<String>,
     pub count: u64,
-    /// Files at and below these paths, and their length.
+    /// Number of files at and below these paths; `bytes` is their total size.
     pub files: u64,
     pub bytes: u64,
 }
@@ -62,7 +62,7 @@ impl Removed {
     }
 }
 
-/// The counts of a snapshot without those of the `removed` files.
+/// Subtracts the `removed` files from a snapshot's statistics.
 fn reduced(mut counts: Statistics, removed: &Removed) -> Statistics {
     counts.total_bytes = counts.total_bytes.saturating_sub(removed.bytes);
     let mut files = removed.files;
@@ -100,13 +100,13 @@ pub struct Rewriter<'a> {
     changes: Changes,
     filter: Filter,
     rules: DirFilter,
-    /// Directories that were processed, by path and chunks: many snapshots share most of them.
+    /// Results for processed directories, keyed by path and chunks. Snapshots share most directories.
     seen: HashMap<[u8; 16], Option<Box<Changed>>>,
     replaced: Vec<SnapshotId>,
 }
 
 impl<'a> Rewriter<'a> {
-    /// Prepares `changes` to some of `snapshots`, which must be all visible ones.
+    /// Prepares to apply `changes`. `snapshots` must list every visible snapshot.
     pub fn new(
         reading: &'a Reading<'a>,
         snapshots: &'a [Snapshot],
@@ -151,8 +151,8 @@ impl<'a> Rewriter<'a> {
             if removed.count == 0 && tags == old.tags {
                 return Ok(None);
             }
-            // With other tags only, it stays the snapshot that was copied elsewhere. A copy whose contents
-            // were rewritten must stay one: otherwise what was removed would be copied again.
+            // A snapshot that is only retagged keeps its identity, so its copies elsewhere still match. A
+            // rewritten copy must stay marked as rewritten, or the removed data would be copied again.
             let is_retagged = removed.count == 0 && !(old.origin.is_some() && old.replaces.is_some());
             let new = Snapshot {
                 root: RootChunks::spell(&root),
@@ -226,7 +226,7 @@ impl<'a> Rewriter<'a> {
             || self.rules.judge_unseen(path.as_bytes(), kind).is_some()
     }
 
-    /// As in a backup, patterns apply to the files of a job, and to its dumps only if they name them.
+    /// True if no pattern starts with `/.lifeboat`. As in a backup, dumps are then left alone.
     fn spares_attachments(&self) -> bool {
         let own = format!("/{DIRECTORY}");
         !self.changes.exclude.iter().any(|pattern| pattern.starts_with(&own))
@@ -246,7 +246,7 @@ impl<'a> Rewriter<'a> {
         let mut pruning = vec![self.open(b"", &root, None)?];
         loop {
             self.reading.check()?;
-            // One directory is always open until the root returns.
+            // The stack is never empty here: closing the root returns from the function.
             let Some(dir) = pruning.last_mut() else { return Err(RemakeError::Interrupted) };
             let Some(entry) = dir.entries.next() else {
                 let Some(done) = pruning.pop() else { continue };
@@ -281,7 +281,7 @@ impl<'a> Rewriter<'a> {
         }
     }
 
-    /// The number of files in `entry`, and their length, as far as its directories can be read.
+    /// Counts the files and bytes in `entry`, skipping unreadable directories.
     fn tally(&self, entry: &Entry) -> Result<(u64, u64), RemakeError> {
         let (mut files, mut bytes) = (0, 0);
         let mut open = vec![entry.clone()];
@@ -307,7 +307,7 @@ impl<'a> Rewriter<'a> {
     }
 }
 
-/// The entry of a directory, its path, and the changed directory, if it has changed.
+/// A finished directory: its entry, its path, and its new tree if it has changed.
 type Closed = (Option<Entry>, Vec<u8>, Option<Changed>);
 
 /// A directory that is being processed.
@@ -322,15 +322,15 @@ struct Pruning {
 }
 
 impl Pruning {
-    /// Removes an entry, including its name, which may be the secret part. Only a hash of the name is kept,
-    /// because a restore with `--delete` would otherwise delete it.
+    /// Removes an entry and its name, which may itself be the secret. A hash of the name is kept, so that a
+    /// restore with `--delete` does not delete the file on disk.
     fn remove(&mut self, path: &[u8]) {
         self.is_changed = true;
         self.left_out.take_out(path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
         self.removed.add(path);
     }
 
-    /// Keeps `entry`, whose directory may have `changed`.
+    /// Keeps `entry`, pointing it at the `changed` tree if there is one.
     fn keep(&mut self, mut entry: Entry, changed: Option<&Changed>) {
         if let Some(changed) = changed {
             self.is_changed = true;

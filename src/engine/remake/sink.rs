@@ -1,4 +1,4 @@
-//! Stores chunks on several threads, but returns their ids at once, because trees only need the ids.
+//! Stores chunks on background threads, but returns their ids immediately: trees only need the ids.
 
 use std::sync::{Mutex, PoisonError};
 use std::thread;
@@ -25,7 +25,7 @@ pub struct Sink<'s> {
     batches: Sender<Batch>,
 }
 
-/// Runs `body` with a sink that has `threads`. Everything is stored when this returns.
+/// Runs `body` with a sink backed by `threads` workers. Everything is stored when this returns.
 pub fn with_sink<T>(
     place: &Place<'_>,
     threads: usize,
@@ -82,12 +82,12 @@ impl Sink<'_> {
 
     fn pass_on(&mut self) {
         self.batch_bytes = 0;
-        // The threads receive batches until the end, even after a failure.
+        // Sending cannot fail: the workers keep receiving, even after an error.
         let _ = self.batches.send(std::mem::take(&mut self.batch));
     }
 
-    /// Stores the complete chunks at the beginning of `data`, and removes them from it; stores all of it if
-    /// it has `ended`.
+    /// Stores the complete chunks at the start of `data` and drains them. If `ended`, stores the remainder
+    /// too.
     pub fn cut(&mut self, kind: ChunkKind, data: &mut Vec<u8>, ended: bool) -> Vec<ChunkId> {
         let (mut ids, mut start) = (Vec::new(), 0);
         while let Some(len) = self.place.storer.chunker().first_len(&data[start..], ended) {
@@ -98,7 +98,7 @@ impl Sink<'_> {
         ids
     }
 
-    /// Returns `ids` in the form for an entry.
+    /// Builds an entry's chunk list: inline if short, otherwise stored in meta chunks.
     pub fn list(&mut self, ids: Vec<ChunkId>) -> ChunkList {
         if ids.len() <= limits::INLINE_CHUNKS_MAX {
             return ChunkList { ids, indirect: false };

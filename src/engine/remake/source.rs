@@ -1,7 +1,7 @@
-//! Walks a snapshot for a copy, and requests the contents that the other repository lacks.
+//! Walks a snapshot that is being copied, and requests the contents that the target lacks.
 //!
-//! An earlier copy of the same job is the reference: the other repository already has every directory or file
-//! that had the same chunks then, so these are not read.
+//! An already copied snapshot of the same job serves as the reference. Directories and files whose chunks
+//! match the reference are already in the target, so they are not read.
 
 use std::vec::IntoIter;
 
@@ -18,12 +18,12 @@ use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
 pub enum Mark {
     /// A directory begins; the root has no entry.
     Enter(Option<Entry>, LeftOut),
-    /// An entry that has no contents, or whose contents the other repository has.
+    /// An entry that has no contents, or whose contents the target already has.
     Ready(Entry),
     File(Entry),
-    /// A chunk of the current file that the other repository has under the same id.
+    /// A chunk of the current file that the target already has under the same id.
     Known(ChunkId, u32),
-    /// The file ends; the text says why its chunks cannot be listed, if they cannot.
+    /// The current file ends. Holds the reason if its chunks could not be listed.
     EndFile(Option<String>),
     /// An unreadable directory, with the reason.
     Unreadable(Entry, String),
@@ -45,10 +45,10 @@ pub struct Walk<'w> {
     pub shares_ids: bool,
 }
 
-/// A directory that is being walked through.
+/// A directory being walked.
 struct Frame {
     entries: IntoIter<Entry>,
-    /// Its entries in the reference, and in the copy of the reference.
+    /// This directory's entries in the reference snapshot and in its copy.
     known: (Vec<Entry>, Vec<Entry>),
     path_len: usize,
 }
@@ -129,7 +129,7 @@ impl Walk<'_> {
             let source = self.reading.repository.read_tree(&reference.source).ok()?;
             Some((source, self.place.indexed.read_tree(&reference.copy).ok()?))
         });
-        // Without the reference, everything is read, which only takes longer.
+        // An unreadable reference only costs time: everything is read instead.
         Ok((Frame { entries: entries.into_iter(), known: known.unwrap_or_default(), path_len }, left_out))
     }
 
@@ -151,7 +151,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// The length of a chunk that the other repository has, or will have.
+    /// The length of chunk `id`, if the target has it or is about to.
     fn known_len(&self, id: &ChunkId) -> Option<u32> {
         if !self.place.storer.has(id) {
             return None;

@@ -1,4 +1,4 @@
-//! The repository that receives new snapshots: one session for each, and one index for all.
+//! The repository that receives new snapshots. Each gets its own session; all share one index.
 
 use std::sync::atomic::Ordering;
 
@@ -16,17 +16,16 @@ use crate::repo::read::IndexedRepository;
 use crate::repo::session::Session;
 use crate::repo::snapshot::Snapshot;
 
-/// How often a snapshot is created again because a garbage collection has invalidated it.
+/// Maximum attempts at a snapshot that garbage collection keeps invalidating.
 const ATTEMPTS_MAX: usize = 5;
 
-/// A repository to write to.
 pub struct Target<'a> {
     repository: Repository,
     context: &'a Context<'a>,
     opened: Option<Opened>,
 }
 
-/// The index, as of the newest epoch record at that time.
+/// A loaded index, with the epoch in which it was loaded.
 struct Opened {
     epoch: u64,
     indexed: IndexedRepository,
@@ -89,8 +88,7 @@ impl<'a> Target<'a> {
         (snapshot.segments, snapshot.last_segment) = (segments.names.len() as u32, segments.last);
         snapshot.tool = self.context.tool.to_string();
         let hash = session.commit(keyring, &snapshot)?;
-        // The snapshot is committed. If it cannot be remembered, `check` will mention it, and nothing else
-        // happens.
+        // The snapshot is already committed, so failing to record it only causes a mention in `check`.
         if let Err(error) = chain.extend(snapshot.id, hash, snapshot.epoch, self.context.clock.now()) {
             let text = format!("cannot record this snapshot as the host's newest: {error}");
             self.context.monitor.event(Event::Detail(&text));
@@ -108,15 +106,15 @@ impl<'a> Target<'a> {
         Ok(())
     }
 
-    /// Protects a copy, as its original is.
+    /// Gives a copy the same protection as its original.
     pub fn protect(&self, snapshot: SnapshotId, until: Option<Timestamp>) -> Result<(), RemakeError> {
         let new = New { deed: Deed::Protect, snapshots: vec![snapshot], until, undoes: Vec::new() };
         decide(self.repository.client(), self.repository.keyring(), new, self.context.clock.now())?;
         Ok(())
     }
 
-    /// Begins a session. The index is reused until a garbage collection makes progress: before that, no pack
-    /// is deleted that the index relies on.
+    /// Begins a session. The index is reused until the epoch changes, because garbage collection cannot
+    /// delete any pack that the index relies on before then.
     fn begin(&mut self, host: &str) -> Result<(Session, Opened), RemakeError> {
         let now = self.context.clock.now();
         if let Some(opened) = self.opened.take() {

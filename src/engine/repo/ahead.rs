@@ -1,8 +1,9 @@
-//! Reduces requests on a store behind a network, where each costs a round trip: a pack's header is fetched
-//! with the first range, and packs of trees are read ahead.
+//! Saves round trips to remote stores: a pack's header is fetched together with the first range, and packs of
+//! trees are read ahead.
 //!
-//! Trees are read one after another, and those of one snapshot lie together, so the next request is probably
-//! for the following bytes. The read-ahead grows when it was useful: reading a single directory stays cheap.
+//! Trees are read sequentially, and a snapshot's trees are stored together, so the next request is probably
+//! for the following bytes. The read-ahead grows only as it is used, so reading a single directory stays
+//! cheap.
 
 use std::collections::HashMap;
 use std::ops::Range;
@@ -22,7 +23,7 @@ use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 
-/// Longest gap between a pack's header and its first range that is fetched along.
+/// Maximum gap between a pack's header and its first range for both to be fetched in one request.
 const HEADER_GAP_BYTES: u64 = 4 << 20;
 /// Initial read-ahead in a pack of trees.
 const FIRST_BYTES: u64 = 1 << 20;
@@ -33,7 +34,7 @@ const KEPT_MAX_BYTES: usize = 128 << 20;
 /// Read-ahead if all trees are needed: a complete pack of the size that we write.
 const WHOLE_BYTES: u64 = limits::PACK_TARGET_BYTES as u64 / 4 * 5;
 
-/// The beginnings of packs of trees, as far as they were read.
+/// The prefixes of packs of trees that have been fetched so far.
 #[derive(Debug, Default)]
 pub(super) struct ReadAhead {
     kept: Mutex<Kept>,
@@ -47,12 +48,12 @@ struct Kept {
     bytes: usize,
 }
 
-/// Locked while it is fetched, so that several threads do not fetch the same bytes.
+/// A pack's cached prefix. Locked during a fetch, so that threads do not fetch the same bytes.
 type Beginning = Arc<Mutex<Bytes>>;
 
 impl ReadAhead {
     fn kept(&self) -> MutexGuard<'_, Kept> {
-        // Entries of this cache are complete when they are inserted.
+        // A poisoned lock is safe to use: entries are complete when they are inserted.
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -60,13 +61,13 @@ impl ReadAhead {
         Arc::clone(self.kept().packs.entry(*pack).or_default())
     }
 
-    /// Makes room for more bytes.
+    /// Accounts for `more` cached bytes, and clears the cache if it exceeds the limit.
     fn grow(&self, more: usize) {
         let mut kept = self.kept();
         kept.bytes += more;
         if kept.bytes > KEPT_MAX_BYTES {
             *kept = Kept::default();
-            // There are more packs than fit in memory: each would be fetched completely again and again.
+            // The packs do not all fit in memory, so stop fetching them whole, which would thrash.
             self.wants_all.store(false, Ordering::Relaxed);
         }
     }
@@ -78,23 +79,23 @@ impl IndexedRepository {
         self.ahead.wants_all.store(true, Ordering::Relaxed);
     }
 
-    /// Uses what `other` has already read ahead: packs never change.
+    /// Shares the read-ahead cache of `other`, which is safe because packs never change.
     pub fn share_trees(&mut self, other: &Self) {
         self.ahead = Arc::clone(&other.ahead);
     }
 
-    /// True if the first request fetches the whole pack: a snapshot's root is stored after its other trees.
+    /// Whether to fetch the whole pack at once. This pays off because the root tree is stored last.
     fn reads_whole(&self, pack: &PackRow) -> bool {
         let wants_all = self.ahead.wants_all.load(Ordering::Relaxed);
         wants_all && pack.kind == ChunkKind::Meta && pack.sealed_len <= WHOLE_BYTES
     }
 
-    /// Whether each request takes a round trip.
+    /// True if the store is remote, so that each request costs a round trip.
     pub fn is_distant(&self) -> bool {
         self.repository().client().is_distant()
     }
 
-    /// Fetches a pack's first range with its header, on a distant store; `None` if that failed or is no gain.
+    /// Fetches a pack's header and first range in one request; `None` if that fails or would not help.
     pub(super) fn read_first(&self, pack: &PackRow, plain: Range<u64>) -> Option<Result<Vec<u8>, ReadError>> {
         if !self.is_distant() || self.knows_header(&pack.name) {
             return None;
@@ -126,7 +127,7 @@ impl IndexedRepository {
         }
     }
 
-    /// Fetches bytes of a pack's object; for a pack of trees on a distant store, also the following ones.
+    /// Fetches `range` of a pack, reading ahead if it is a pack of trees on a remote store.
     pub(super) fn fetch_ahead(&self, pack: &PackRow, range: Range<u64>) -> Result<Bytes, StoreError> {
         if pack.kind != ChunkKind::Meta || !self.is_distant() {
             return self.fetch(&pack.name, range);
@@ -138,7 +139,7 @@ impl IndexedRepository {
         if range.end <= have {
             return slice(&key, &beginning, range);
         }
-        // A range far beyond the known part is fetched alone: the part between may never be needed.
+        // Fetch a range far beyond the cached prefix on its own: the gap may never be needed.
         if range.start > have.saturating_mul(GROWTH).max(HEADER_GAP_BYTES) && !self.reads_whole(pack) {
             drop(beginning);
             return self.fetch(&pack.name, range);
@@ -155,8 +156,8 @@ impl IndexedRepository {
         slice(&key, &beginning, range)
     }
 
-    /// The verified plaintexts of `chunks`, which lie in this order in one pack. They are fetched with one
-    /// request, and no block is cached. If that fails, each is read as [`Self::read_chunk`] does it.
+    /// Reads and verifies `chunks`, which must be in one pack and in pack order. Uses one request and
+    /// bypasses the block cache. Falls back to [`Self::read_chunk`] on failure.
     pub fn read_together(&self, chunks: &[(ChunkId, Location)]) -> Result<Vec<Bytes>, ReadError> {
         match self.try_together(chunks) {
             Some(read) => Ok(read),
@@ -181,7 +182,7 @@ impl IndexedRepository {
         Some(read)
     }
 
-    /// Discards the data of a pack that does not verify.
+    /// Discards the cached data of a pack that failed verification.
     pub(super) fn forget_ahead(&self, pack: &PackName) {
         self.ahead.kept().packs.remove(pack);
     }

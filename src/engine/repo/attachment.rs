@@ -22,7 +22,7 @@ pub const KIND_SYSTEM: &str = "system";
 pub struct Attachment {
     /// `database`, `system`, …
     pub kind: String,
-    /// Its name, unique among those of its kind.
+    /// Unique among attachments of the same kind.
     pub name: String,
     /// Its directory in the snapshot, such as `/.lifeboat/databases/main`.
     pub path: String,
@@ -32,34 +32,34 @@ pub struct Attachment {
     /// The server's version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub version: Option<String>,
-    /// The program that dumped it, with its version.
+    /// The name and version of the program that made the dump.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tool: Option<String>,
     /// The position in the server's log: LSN, GTID, or binary log and offset.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<String>,
-    /// When the dump was begun.
+    /// When the dump started.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time: Option<Timestamp>,
-    /// Further data of the contributor.
+    /// Additional metadata from the contributor.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub details: BTreeMap<String, String>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub files: Vec<AttachedFile>,
-    /// Why it is incomplete, if it is.
+    /// Why the attachment is incomplete, if it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct AttachedFile {
-    /// Its path below the attachment's directory.
+    /// The path relative to the attachment's directory.
     pub path: String,
     pub bytes: u64,
-    /// Its purpose, as defined by the contributor, such as `globals` or `dump`.
+    /// The file's purpose, as defined by the contributor, such as `globals` or `dump`.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub role: String,
-    /// The part that it belongs to, such as the name of a database.
+    /// The item that the file belongs to, such as a database name.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub subject: String,
 }
@@ -83,24 +83,24 @@ pub struct ContributeError(pub String);
 
 /// Receives the files of one attachment.
 pub trait Sink {
-    /// Stores `content` up to its end as `file`, and adds it to the attachment with its actual length. If it
-    /// fails, for example because `content` returns an error, nothing of the file is kept. After an error
-    /// that does not come from `content`, the backup has failed.
+    /// Stores all of `content` as `file`, and adds it to the attachment with its actual length. On failure,
+    /// nothing of the file is kept. An error that does not come from `content` means that the whole backup
+    /// has failed.
     fn put(&mut self, file: AttachedFile, content: &mut dyn Read) -> io::Result<u64>;
 
     /// Adds a warning that does not make the snapshot incomplete.
     fn warn(&mut self, text: &str);
 
-    /// Adds a warning of something that may be missing, which makes the snapshot incomplete.
+    /// Warns that data may be missing, and marks the snapshot as incomplete.
     fn lack(&mut self, text: &str);
 
     /// True if an interrupt was requested. A contributor that waits without reading must check it regularly.
     fn is_interrupted(&self) -> bool;
 }
 
-/// A source of attachments. Nothing happens before [`Contributor::contribute`] is called, once.
+/// A source of attachments. Does no work until the single call to [`Contributor::contribute`].
 pub trait Contributor: Send {
-    /// The facts known in advance: at least kind, name and path.
+    /// The metadata known in advance: at least kind, name and path.
     fn attachment(&self) -> Attachment;
 
     /// The effect of a failure.
@@ -111,7 +111,7 @@ pub trait Contributor: Send {
     -> Result<(), ContributeError>;
 }
 
-/// The names from `/` to the absolute `path`; `None` unless it is below `/.lifeboat` and valid in a tree.
+/// The components of `path` below `/.lifeboat`; `None` if it lies elsewhere or a name is invalid.
 pub fn names_below(path: &str) -> Option<Vec<&str>> {
     let rest = path.strip_prefix('/')?.strip_prefix(DIRECTORY)?.strip_prefix('/')?;
     let names: Vec<&str> = rest.split('/').collect();

@@ -1,7 +1,7 @@
 //! Checks whether the key that signed a snapshot still belongs to the repository.
 //!
 //! A signature stays valid after its key was stolen and the slot removed. Such snapshots can be read, but
-//! anything in them that could give power to their author is only restored with a person's consent.
+//! anything in them that could grant their author privileges is restored only with the user's consent.
 
 use crate::repo::keyring::Keyring;
 use crate::repo::slots::list_slots;
@@ -9,8 +9,8 @@ use crate::repo::slots::name::SlotName;
 use crate::repo::snapshot::Snapshot;
 use crate::store::client::Client;
 
-/// True if the repository still has a slot for the key that signed `snapshot`, or if that key is in use now.
-/// Without any slots, the keys are kept elsewhere, and each is accepted. In doubt, the answer is false.
+/// True if the key that signed `snapshot` still has a slot or is the key in use. If the repository has no
+/// slots, keys are kept elsewhere and all are accepted. Returns false when in doubt.
 pub fn is_known(client: &Client, keyring: &Keyring, snapshot: &Snapshot) -> bool {
     if snapshot.is_untrusted {
         return false;

@@ -20,7 +20,7 @@ const STATEMENT_MAX_BYTES: usize = 4096;
 /// The host name that means every host.
 pub const ANY_HOST: &str = "*";
 
-/// The statement of the root key.
+/// The statement that the root key signs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Certificate {
     pub repository: RepositoryId,
@@ -31,7 +31,7 @@ pub struct Certificate {
     /// The role of the slot that holds the key.
     pub role: Role,
     pub label: String,
-    /// Keys of one group rely on the packs of each other.
+    /// Keys in the same group rely on each other's packs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
     /// The slot's own recipient, to which later generations of the repository's keys are sealed.
@@ -45,7 +45,7 @@ impl Certificate {
         self.host == ANY_HOST || self.host == host
     }
 
-    /// The key as the index knows it, with those who rely on its packs.
+    /// This key's identity in the index, including the circle of keys that rely on its packs.
     pub fn publisher(&self) -> Publisher {
         let circle = match (self.role, &self.group) {
             (Role::Restorer, _) => Circle::ALL,
@@ -56,7 +56,7 @@ impl Certificate {
     }
 
     pub fn sign(&self, root: &SigningKey) -> SignedCertificate {
-        // Every field has a text form; only a failing writer fails, and a String never does.
+        // Cannot fail: every field is serialisable, and writing to a `String` always succeeds.
         let statement = serde_json::to_string(self).expect("serialisable");
         let signature = signature_to_text(&root.sign(SIGN_CONTEXT, statement.as_bytes()));
         SignedCertificate { statement, signature }

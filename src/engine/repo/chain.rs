@@ -1,9 +1,9 @@
-//! A host's chain of snapshots: each has the hash of the one before, which shows `check` any manipulation.
+//! A host's chain of snapshots: each holds its predecessor's hash, so `check` can detect tampering.
 //!
-//! The host remembers the newest snapshot, the head. If that record is lost, the chain continues from the
-//! newest object in the store. If the store has lost the head, that is an alarm, because an older state of
-//! the repository may have replaced the current one. The lost head is remembered beside the new one until
-//! somebody acknowledges it. No data depends on this record; it only makes attacks visible.
+//! The host remembers its newest snapshot, the head. If that local record is lost, the chain continues from
+//! the newest object in the store. A head missing from the store raises an alarm, because the repository may
+//! have been rolled back. The lost head is remembered alongside the new one until somebody acknowledges it.
+//! No data depends on this record; it only makes attacks visible.
 
 use std::path::{Path, PathBuf};
 
@@ -33,12 +33,12 @@ pub struct Head {
     /// The number of the epoch record that its backup used.
     #[serde(default)]
     pub epoch: u64,
-    /// When it was committed, by this machine's clock.
+    /// When the snapshot was committed, by this machine's clock.
     #[serde(default)]
     pub finished: Option<Timestamp>,
 }
 
-/// The heads that this machine remembers, with their hosts, and unacknowledged lost ones.
+/// The heads that this machine remembers, by host, including lost heads not yet acknowledged.
 pub fn remembered(state_dir: &Path) -> Vec<(String, Head)> {
     let files = std::fs::read_dir(state_dir.join("chain")).into_iter().flatten().flatten();
     let head = |path: PathBuf| {
@@ -50,8 +50,8 @@ pub fn remembered(state_dir: &Path) -> Vec<(String, Head)> {
     files.filter_map(|file| head(file.path())).collect()
 }
 
-/// Keys of snapshots that this machine committed last and that the store no longer has. If the store cannot
-/// tell, they do not count as lost, nor do those that garbage collection has deleted, by its signed records.
+/// The keys of remembered heads that are missing from the store. Excludes heads that the store cannot be
+/// queried for, and heads that garbage collection deleted according to its signed records.
 pub fn lost(client: &Client, keyring: &Keyring, state_dir: &Path) -> Vec<String> {
     let is_missing = |(host, head): &(String, Head)| {
         let found = Key::new(snapshot_key(host, &head.id)).and_then(|key| client.stat(&key));
@@ -64,7 +64,7 @@ pub fn lost(client: &Client, keyring: &Keyring, state_dir: &Path) -> Vec<String>
         missing.retain(|(host, head)| {
             let is_lost = !collected.is_void(&head.id, head.epoch);
             if !is_lost {
-                // If it cannot be removed, the next command gets the same result.
+                // Best effort: if the file remains, the next command reaches the same conclusion.
                 let _ = remove_if_present(&lost_path(&state_dir.join("chain"), host, &head.id));
             }
             is_lost
@@ -76,7 +76,7 @@ pub fn lost(client: &Client, keyring: &Keyring, state_dir: &Path) -> Vec<String>
     keys
 }
 
-/// Forgets the snapshot `key`, lost or removed on purpose. False if this machine did not remember it.
+/// Stops tracking the lost or deliberately removed head `key`. Returns false if it was not tracked.
 pub fn acknowledge(state_dir: &Path, key: &str) -> SysResult<bool> {
     let Some((host, id)) = parse_key(key) else { return Ok(false) };
     if !remembered(state_dir).iter().any(|(of, head)| of == host && head.id == id) {
@@ -108,13 +108,13 @@ pub enum ChainError {
 #[derive(Debug)]
 pub struct Chain {
     path: PathBuf,
-    /// `None` without a state directory: simultaneous backups may then fork the chain; `check` says so.
+    /// `None` without a state directory. Concurrent backups may then fork the chain, which `check` reports.
     _lock: Option<Lock>,
     /// The number of the next snapshot.
     pub sequence: u64,
-    /// The hash for its field `previous`.
+    /// The value of the next snapshot's `previous` field.
     pub previous: Option<ObjectHash>,
-    /// When the host's snapshots were stored, by the store's clock, and the last one by this machine's.
+    /// The store's timestamps of the host's snapshots, plus the head's commit time by the local clock.
     pub stored: Vec<Timestamp>,
 }
 
@@ -129,8 +129,9 @@ impl Chain {
         let head = std::fs::read(&path).ok().and_then(|bytes| Head::decode(&bytes));
         let listed = client.list(&format!("snapshots/{name}/")).map_err(ChainError::Store)?;
         let newest = newest_link(client, &listed, head.as_ref())?;
-        // A machine that was restored, or finds its repository in a new place, does not know how far it had
-        // counted, and may not be able to read it. The store's clock, in milliseconds, is ahead of any count.
+        // A machine that was restored, or whose repository has moved, no longer knows its last sequence
+        // number and may be unable to read it. Fall back on the store's timestamps in milliseconds, which
+        // exceed any earlier number.
         let millis = |time: Timestamp| {
             u64::try_from(time.seconds)
                 .ok()?
@@ -144,7 +145,7 @@ impl Chain {
         let (sequence, previous) = match (head, newest) {
             (None, newest) => (count + 1, newest.map(|(_, hash)| hash)),
             (Some(head), newest) if !has(&head.id) => {
-                // If this cannot be written, the new head cannot either, so the old one stays.
+                // If this write fails, writing the new head will fail too, so the old head stays on record.
                 let _ = atomic_write(&lost_path(&dir, &name, &head.id), &head.encode());
                 (head.sequence.max(count) + 1, Some(newest.map_or(head.hash, |(_, hash)| hash)))
             }
@@ -191,8 +192,8 @@ fn id_of(meta: &ObjectMeta) -> Option<SnapshotId> {
     parse_key(meta.key.as_str()).map(|(_, id)| id)
 }
 
-/// The newest snapshot by the store's clock, and the hash of its object. The clock only decides which
-/// snapshot is named: a wrong one causes a fork that `check` reports, but never a loss.
+/// The newest snapshot by the store's clock, and the hash of its object. The clock only selects the
+/// predecessor: a wrong choice causes a fork that `check` reports, but never data loss.
 fn newest_link(
     client: &Client,
     listed: &[ObjectMeta],
@@ -202,8 +203,8 @@ fn newest_link(
     by_age.sort_by_key(|meta| std::cmp::Reverse(meta.modified));
     for meta in by_age {
         let Some(id) = id_of(meta) else { continue };
-        // The host remembers the hash of its own last snapshot, so that need not be read. Another one must
-        // be checked for transmission damage, although the host may be unable to open it.
+        // The hash of the host's own last snapshot is already known. Any other snapshot must be fetched and
+        // checked for corruption in transit, even though the host may be unable to decrypt it.
         if let Some(head) = known.filter(|head| head.id == id) {
             return Ok(Some((id, head.hash)));
         }

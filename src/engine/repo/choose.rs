@@ -18,9 +18,9 @@ use crate::repo::twins;
 use crate::store::client::Client;
 use crate::text::format;
 
-/// Most unreadable snapshots listed by name.
+/// Maximum unreadable snapshots listed by name.
 const TOLD_MAX: usize = 3;
-/// Beyond this, a clock is wrong, and not merely set to another time zone.
+/// A clock further ahead than this is wrong, not merely set to another time zone.
 const AHEAD_MAX_SECONDS: i64 = 24 * 60 * 60;
 
 /// A snapshot whose record cannot be read.
@@ -34,10 +34,10 @@ pub struct Unreadable {
 
 #[derive(Clone, Debug, Default)]
 pub struct Shelf {
-    /// The readable ones, oldest first.
+    /// Readable snapshots, oldest first.
     pub snapshots: Vec<Snapshot>,
     pub unreadable: Vec<Unreadable>,
-    /// Hosts of invalid snapshots, whose signing key had been removed.
+    /// Hosts with snapshots that are invalid because their signing key had been removed.
     pub revoked: Vec<String>,
 }
 
@@ -103,7 +103,7 @@ impl Shelf {
             (Base::Latest | Base::Time(_), Some(machine), None) => leave_own(&mut candidates, machine),
             _ => None,
         };
-        // What is left of this host was made by this machine, if only before it was reinstalled.
+        // This host's remaining snapshots all come from this machine, though perhaps before a reinstall.
         let of = if others.is_some() { series_of_host } else { series };
         let misdated = misdated(&candidates, now);
         let asked = || format!("{name}{filter}");
@@ -174,13 +174,13 @@ impl Shelf {
         SnapshotError::NoneFits { spec: asked, there: format!("there are snapshots of {there}") }
     }
 
-    /// The shortest lasting name of `snapshot`: `latest` of its job, or the beginning of its id.
+    /// A short name for `snapshot`: `latest@HOST/JOB` if it is the newest, otherwise its short id.
     pub fn name_of(&self, snapshot: &Snapshot) -> String {
         let is_own = |other: &&Snapshot| host_of(other) == host_of(snapshot) && other.job == snapshot.job;
         let newest = self.snapshots.iter().rfind(is_own).map(|newest| self.made_last(newest));
         let name =
             SnapshotName { host: Some(host_of(snapshot)), job: snapshot.job.clone(), ..SnapshotName::LATEST };
-        // Some names of jobs cannot be typed this way.
+        // Job names with special characters cannot be typed in this syntax.
         let is_plain =
             name.to_string().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"@/._-".contains(&byte));
         match newest {
@@ -189,7 +189,7 @@ impl Shelf {
         }
     }
 
-    /// The newest snapshot of each host and job, newest first; future ones only if there are no others.
+    /// The newest snapshot of each host and job, newest first. Future-dated snapshots are a last resort.
     pub fn newest_of_each(&self, now: Timestamp) -> Vec<&Snapshot> {
         let all: Vec<&Snapshot> = self.snapshots.iter().collect();
         let misdated = misdated(&all, now);
@@ -200,13 +200,13 @@ impl Shelf {
         by_date.map(|snapshot| self.made_last(snapshot)).collect()
     }
 
-    /// The last snapshot that a slow clock has dated before `newest`; otherwise `newest` itself.
+    /// The snapshot really made last: `newest`, unless a slow clock gave a later one an earlier date.
     fn made_last<'a>(&'a self, newest: &'a Snapshot) -> &'a Snapshot {
         let later = self.snapshots.iter().filter(|one| is_slow(one, newest));
         later.max_by_key(|one| one.number()).unwrap_or(newest)
     }
 
-    /// Warnings about the dates of snapshots that `newest_of_each` skips, or has to take.
+    /// Warnings about misdated snapshots that `newest_of_each` skips or falls back on.
     pub fn wrong_dates(&self, now: Timestamp) -> Vec<String> {
         let misdated = misdated(&self.snapshots.iter().collect::<Vec<_>>(), now);
         let mut all: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
@@ -246,7 +246,7 @@ pub fn series(snapshot: &Snapshot) -> String {
     series_on(&host_of(snapshot), snapshot)
 }
 
-/// Like [`series`], but one for all machines of a host name.
+/// Like [`series`], but does not distinguish machines that share a host name.
 fn series_of_host(snapshot: &Snapshot) -> String {
     series_on(&snapshot.host, snapshot)
 }
@@ -258,7 +258,7 @@ fn series_on(host: &str, snapshot: &Snapshot) -> String {
     }
 }
 
-/// The host of a snapshot, with the machine's short name where several have that host name.
+/// A snapshot's host name, plus the machine's short name if several machines share the host name.
 pub fn host_of(snapshot: &Snapshot) -> String {
     match &snapshot.twin {
         Some(twin) => format!("{}[{twin}]", snapshot.host),
@@ -266,14 +266,14 @@ pub fn host_of(snapshot: &Snapshot) -> String {
     }
 }
 
-/// Removes snapshots of other machines that share this machine's host name, and returns the newest snapshot
-/// of another machine of that name. Does nothing if this machine has no snapshots itself. A machine that made
-/// its last one before this machine's first may be this one before it was reinstalled: its snapshots stay.
+/// Removes the snapshots of other machines that share this machine's host name, and returns their newest
+/// snapshot. Does nothing if this machine has no snapshots. Keeps the snapshots of a machine that stopped
+/// before this one started, because that may be this machine before a reinstall.
 fn leave_own<'a>(candidates: &mut Vec<&'a Snapshot>, machine: &str) -> Option<&'a Snapshot> {
     let is_own = |one: &Snapshot| one.machine.as_ref().is_some_and(|one| twins::is_same(&one.id, machine));
     let own = *candidates.iter().rfind(|one| is_own(one))?;
     let began = own.machine.as_ref().map_or(own.time, |machine| machine.since);
-    // A machine is not replaced by another as long as it exists itself, however long it has been silent.
+    // This machine still exists, so a later machine is not its replacement, however long the gap.
     let is_later = |one: &Snapshot| one.machine.is_some() && !is_own(one) && one.time > own.time;
     let is_other = |one: &&Snapshot| one.host == own.host && (one.twin != own.twin || is_later(one));
     let others: Vec<&Snapshot> = candidates.iter().copied().filter(is_other).collect();
@@ -303,7 +303,7 @@ pub fn describe(snapshot: &Snapshot) -> String {
     format!("{} of {}, {}", snapshot.id.short(), series(snapshot), format::timestamp(snapshot.time))
 }
 
-/// Goes back from the snapshot at `found` as `name` says, among those of the same host and job.
+/// Steps back `name.back` snapshots from index `found`, within the same host and job.
 fn back<'a>(
     candidates: &[&'a Snapshot],
     found: usize,
@@ -327,8 +327,9 @@ fn back<'a>(
 
 /// The snapshots that a wrong clock has dated in the future.
 ///
-/// A date after `now` is wrong if a later snapshot of the same host has an earlier one, or if it is more than
-/// a day ahead. If this machine's own clock is wrong, as in some rescue systems, only the order counts.
+/// A date after `now` is wrong if a later snapshot of the same host has an earlier date, or if it is more
+/// than a day ahead. If this machine's own clock is wrong, as in some rescue systems, only the first test
+/// applies.
 fn misdated(candidates: &[&Snapshot], now: Timestamp) -> HashSet<SnapshotId> {
     let mut in_order: Vec<&Snapshot> = candidates.to_vec();
     in_order.sort_by_key(|snapshot| std::cmp::Reverse(snapshot.sequence));
@@ -346,14 +347,14 @@ fn misdated(candidates: &[&Snapshot], now: Timestamp) -> HashSet<SnapshotId> {
     found
 }
 
-/// Whether `one` was made after `other`, by the same machine and job, when its clock showed an earlier time.
+/// True if the same machine and job made `one` after `other`, but a slow clock dated it earlier.
 fn is_slow(one: &Snapshot, other: &Snapshot) -> bool {
     one.finished < other.time.min(other.finished)
         && one.number().zip(other.number()).is_some_and(|(one, other)| one.0 == other.0 && one.1 > other.1)
         && series(one) == series(other)
 }
 
-/// Moves snapshots that a slow clock has dated before the one at `newest` behind it, up to that index.
+/// Moves snapshots that were made after `newest`, but dated earlier, to the end of `..=newest`.
 fn bring_slow_ones_forward(candidates: &mut [&Snapshot], newest: usize) {
     let by_date = candidates[newest];
     candidates[..=newest].sort_by_key(|one| one.number().filter(|_| is_slow(one, by_date)));
@@ -363,7 +364,7 @@ fn is_far_ahead(snapshot: &Snapshot, now: Timestamp) -> bool {
     snapshot.time.seconds > now.seconds.saturating_add(AHEAD_MAX_SECONDS)
 }
 
-/// Names the misdated snapshots near the chosen one.
+/// A warning if the chosen snapshot is future-dated, or if future-dated snapshots were skipped.
 fn dates(
     candidates: &[&Snapshot],
     found: usize,

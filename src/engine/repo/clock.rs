@@ -1,7 +1,7 @@
-//! Recognises a wrong clock of this machine by what the repository has.
+//! Detects a wrong local clock by comparing it with timestamps in the repository.
 //!
-//! No data depends on clocks, but the dates of snapshots do, and so do policies with intervals. Only a person
-//! can tell which clock is right, so this finds contradictions and names the clock.
+//! No data depends on clocks, but snapshot dates and interval policies do. Only the user can tell which clock
+//! is right, so this module only reports contradictions.
 
 use crate::base::time::Timestamp;
 use crate::text::format;
@@ -10,7 +10,7 @@ use crate::text::format;
 const PROGRAM_EPOCH: i64 = 1_796_083_200;
 const HOUR_SECONDS: i64 = 3600;
 const WEEK_SECONDS: i64 = 7 * 24 * 3600;
-/// A pause of this length is rarer than a wrong clock.
+/// A gap this long between backups is less likely than a wrong clock.
 const PAUSE_SECONDS: i64 = 365 * 24 * 3600;
 
 /// Whether `now` is certainly wrong.
@@ -18,7 +18,7 @@ pub fn is_impossible(now: Timestamp) -> bool {
     now.seconds < PROGRAM_EPOCH
 }
 
-/// Says why `now` is too early, given the `known` times of what is there already.
+/// Returns a warning if `now` is too early, given the `known` timestamps in the repository.
 pub fn behind(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<String> {
     let says = format!("this machine's clock says {}", format::timestamp(now));
     if is_impossible(now) {
@@ -29,8 +29,8 @@ pub fn behind(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<
     Some(format!("{says}, but the repository was already changed at {latest}: one of the clocks is wrong"))
 }
 
-/// Says why `now` may be too late: nothing is `known` from the year before this week. A wrong clock may have
-/// made snapshots this week.
+/// Returns a warning if `now` is over a year after the last `known` time. Ignores times from the past week,
+/// which may come from the same wrong clock.
 pub fn ahead(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<String> {
     let is_earlier = |time: &Timestamp| !is_impossible(*time) && time.seconds < now.seconds - WEEK_SECONDS;
     let last = known.filter(is_earlier).max()?;
@@ -40,7 +40,7 @@ pub fn ahead(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<S
     })
 }
 
-/// Says why `now` may be wrong, given the `known` times.
+/// Returns a warning if `now` looks wrong, given the `known` times.
 pub fn doubt(now: Timestamp, known: &[Timestamp]) -> Option<String> {
     behind(now, known.iter().copied()).or_else(|| ahead(now, known.iter().copied()))
 }

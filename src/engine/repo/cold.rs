@@ -14,7 +14,7 @@ impl IndexedRepository {
         self.repository().client().store().archive().is_some()
     }
 
-    /// Whether each of `packs` can be read now; asks nothing if their listing showed no archive class.
+    /// Whether each of `packs` is readable now. Sends no requests if the listing showed no archive class.
     pub fn warmth(&self, packs: &[PackName]) -> Result<Vec<Warmth>, StoreError> {
         if !self.tells_warmth() {
             return Ok(vec![Warmth::Warm; packs.len()]);

@@ -38,15 +38,15 @@ pub const GENERATIONS_MAX: usize = 1000;
 const SIGN_CONTEXT: &str = "config";
 const SECOND: Duration = Duration::from_secs(1);
 
-/// 32 public bytes, in JSON 64 hexadecimal digits.
+/// 32 public bytes, written in JSON as 64 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Commitment(pub [u8; 32]);
 
-/// The random id of a repository (16 bytes, in JSON 32 hexadecimal digits).
+/// The random id of a repository: 16 bytes, written in JSON as 32 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct RepositoryId(pub [u8; 16]);
 
-/// Implements conversion and serde in hexadecimal.
+/// Implements `Display`, `Debug` and serde using hexadecimal.
 macro_rules! spelled_in_hex {
     ($name:ident, $what:literal) => {
         impl fmt::Display for $name {
@@ -157,7 +157,7 @@ pub struct Config {
     pub created: Timestamp,
     /// The data on which key slots must agree.
     pub public: PublicHalves,
-    /// Traits of the store and how it is used; unknown entries are kept.
+    /// The store's capabilities and usage settings; unknown entries are preserved.
     pub capabilities: serde_json::Map<String, serde_json::Value>,
 }
 
@@ -236,8 +236,8 @@ impl Config {
         Ok(Self { created: body.created, public: body.public, capabilities: body.capabilities })
     }
 
-    /// Whether exactly one of several racing creates wins in this store, as `init` found out. If not, only
-    /// one host at a time may write numbered records; packs, segments and snapshots are always safe.
+    /// Whether `init` found that exactly one of several racing creates wins in this store. If not, only one
+    /// host at a time may write numbered records; packs, segments and snapshots are always safe.
     pub fn has_exclusive_create(&self) -> bool {
         self.capabilities.get(EXCLUSIVE_CREATE).and_then(serde_json::Value::as_bool).unwrap_or(false)
     }
@@ -247,7 +247,7 @@ impl Config {
         self.capabilities.insert(EXCLUSIVE_CREATE.into(), is_exclusive.into());
     }
 
-    /// How every host has to lock what a restore needs, if at all.
+    /// The Object Lock policy, if any, that every host must apply to objects needed for a restore.
     pub fn lock_policy(&self) -> Option<LockPolicy> {
         let lock: Lock = serde_json::from_value(self.capabilities.get(LOCK)?.clone()).ok()?;
         LockPolicy::new(LockMode::parse(&lock.mode)?, Duration::from_secs(lock.seconds)).ok()
@@ -258,9 +258,9 @@ impl Config {
         self.capabilities.insert(LOCK.into(), lock);
     }
 
-    /// Reads and verifies a store's config with its rotated keys, and has the store lock objects accordingly.
+    /// Reads and verifies the config and any rotated keys, and applies the lock policy to `client`.
     pub fn load(client: &Client) -> Result<Self, ConfigError> {
-        // Sequential, because the store explains wrong credentials only to the first request.
+        // Read sequentially, because only the first request gets a clear error for wrong credentials.
         let mut config = Self::load_first(client)?;
         if let Some(number) = generations::newest(client)? {
             generations::extend(client, number, &mut config.public)?;
@@ -272,7 +272,7 @@ impl Config {
     fn load_first(client: &Client) -> Result<Self, ConfigError> {
         let location = client.location();
         let is_damage = |error: &ConfigError| {
-            // Also for a newer format, because the version number itself is not verified.
+            // A newer format may also be damage, because the version number has not been verified.
             matches!(
                 error,
                 ConfigError::Damaged { .. } | ConfigError::Syntax { .. } | ConfigError::Newer { .. }
@@ -318,7 +318,7 @@ impl Config {
                 before: format::rfc3339(time.minus(SECOND)),
             });
         }
-        // Keys last: they alone may be what an interrupted `init` has left.
+        // Check `keys/` last: an interrupted `init` may leave keys and nothing else.
         for folder in ["snapshots/", "index/", "packs/", "keys/"] {
             let objects = client.list(folder).map_err(ConfigError::from)?.len();
             if objects > 0 {
@@ -328,7 +328,7 @@ impl Config {
         Ok(ConfigError::NoRepository { location })
     }
 
-    /// Writes the config of a new repository, which makes it exist.
+    /// Writes the config of a new repository. The repository exists from this point on.
     pub fn create(&self, client: &Client, root: &SigningKey) -> Result<(), ConfigError> {
         match spare::create(client, &config_key(), Bytes::from(self.encode(root))) {
             Ok(()) => Ok(()),
@@ -339,7 +339,7 @@ impl Config {
 
     /// The current generation, for everything encrypted from now on.
     pub fn current(&self) -> &Generation {
-        // `is_sound` was checked when decoding, and `Keyring::create` makes the first one.
+        // Never empty: decoding checks `is_sound`, and `Keyring::create` makes the first generation.
         self.public.generations.last().expect("a config has a generation")
     }
 

@@ -1,7 +1,7 @@
 //! Finds intact copies of damaged objects in other replicas.
 //!
 //! Stores have no keys, so they cannot distinguish an intact object from a damaged one; this module can. The
-//! store then replaces the damaged copies by the intact one.
+//! store then replaces the damaged copies with the intact one.
 
 use std::ops::Range;
 use std::sync::PoisonError;
@@ -27,16 +27,16 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::rescue::Rescued;
 
-/// The judgement on one copy of an object.
+/// The result of verifying one copy of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Verdict {
     Good,
     Bad,
-    /// It cannot be judged with this key slot, or at all.
+    /// The copy cannot be verified, at least not with this key slot.
     Unknown,
 }
 
-/// True if `client` may have other copies.
+/// True if the store has replicas.
 pub fn has_copies(client: &Client) -> bool {
     client.store().replicas().is_some()
 }
@@ -46,11 +46,11 @@ pub fn slice(key: &Key, body: &Bytes, range: Range<u64>) -> Result<Bytes, StoreE
     if range.start > range.end || range.end > size {
         return Err(StoreError::ShortRead { location: "a copy".into(), key: key.to_string(), range, size });
     }
-    // Both ends lie within the length.
+    // Both bounds were checked above.
     Ok(body.slice(range.start as usize..range.end as usize))
 }
 
-/// Judges `body` as the object `key`; a pack is compared with its row in the index.
+/// Verifies `body` as the contents of `key`; a pack is compared with its row in the index.
 pub fn verdict(
     keyring: &Keyring,
     packs: &dyn Fn(&PackName) -> Option<PackRow>,
@@ -95,7 +95,7 @@ pub fn verdict(
     sound_directory(keyring, &row, key, body).map_or(Verdict::Unknown, |found| of(found.is_some()))
 }
 
-/// Compares `key` with its spare copy. An object with invalid contents is lost if no copy confirms it.
+/// Compares `key` with its spare copy. An invalid object without an intact spare is `Lost`.
 pub fn compare_spare(client: &Client, keyring: &Keyring, key: &Key) -> Result<Pair, StoreError> {
     let pair = spare::compare(client, key)?;
     let is_bad = match &pair {
@@ -129,8 +129,8 @@ pub fn sound_directory(
 }
 
 impl IndexedRepository {
-    /// Calls `read` with a copy of a damaged pack: an intact one if possible, which then replaces the
-    /// others; otherwise the first from which the needed part can be read.
+    /// Calls `read` on another replica's copy of a damaged pack. Prefers an intact copy, which then replaces
+    /// the damaged ones; otherwise uses the first copy on which `read` succeeds.
     pub fn from_copies<T>(
         &self,
         pack: &PackRow,

@@ -1,9 +1,9 @@
 //! Damage found by checks and restores, and damage that somebody has accepted.
 //!
-//! A damaged pack has the right name and often the right length, so only those who have read it know of the
-//! damage. Backups use this record to store the lost data again. The newest record signed by a maintainer or
-//! restorer is valid (others could otherwise make every backup store everything again). If the repository
-//! cannot be written, a file in the state directory is used instead.
+//! A damaged pack has the right name and often the right length, so only reading it reveals the damage.
+//! Backups use this record to store the lost data again. The newest record signed by a maintainer or restorer
+//! applies; otherwise any writer could force every backup to store everything again. If the repository cannot
+//! be written, a file in the state directory is used instead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -20,13 +20,13 @@ use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if
 
 /// The prefix of the records, which are numbered.
 const PLACE: [&str; 2] = ["checks", "damage"];
-/// Most records examined, newest first: other roles can also write there.
+/// Maximum records examined, newest first. Some may be invalid, as any role can write here.
 const LOOKED_AT_MAX: usize = 16;
 const FILE_MAX_BYTES: u64 = 64 << 20;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BadPack {
-    /// True if nothing in it can be read.
+    /// True if nothing in the pack can be read.
     #[serde(default)]
     pub is_lost: bool,
     /// Unreadable blocks, by their offsets in the pack's plaintext.
@@ -41,20 +41,20 @@ pub struct BadPack {
 pub struct KnownDamage {
     #[serde(default)]
     pub packs: BTreeMap<PackName, BadPack>,
-    /// Damage that somebody has accepted: the code of the finding, a space, and the object; and the parts
-    /// that were damaged then. Another kind of damage to the same object is news, and so is more of the same.
+    /// Accepted damage: maps `"<finding code> <object>"` to the parts that were damaged at the time. Further
+    /// or different damage to the same object is reported as new.
     #[serde(default, rename = "accepts")]
     pub accepted: BTreeMap<String, BTreeSet<String>>,
 }
 
-/// The part that stands for all of an object.
+/// The part name that denotes a whole object.
 pub const WHOLE: &str = "all";
 
 #[derive(Debug)]
 pub enum Kept {
     /// In the repository, for every host.
     InRepository,
-    /// Only on this machine, with the reason.
+    /// Only on this machine, because writing to the repository failed with this error.
     Here(EvidenceError),
 }
 
@@ -97,15 +97,15 @@ fn newest(repository: &Repository) -> Result<Option<(u32, KnownDamage)>, Evidenc
                 return Ok(Some((number, found.record.body)));
             }
             Err(error @ EvidenceError::Store { .. }) => return Err(error),
-            // Written by a role without the right, or damaged: use the one before.
+            // Damaged, or signed by an unauthorised role: try the previous record.
             _ => {}
         }
     }
     Ok(None)
 }
 
-/// Records, as `host`, that `known` is the current knowledge. Damage that was known `before`, but is not in
-/// `known`, is removed; what others have recorded in the meantime is kept.
+/// Saves `known` as the current damage, signed as `host`. Removes damage that is in `before` but not in
+/// `known`, and keeps what others have recorded in the meantime.
 pub fn save(
     repository: &Repository,
     before: &KnownDamage,
@@ -140,12 +140,12 @@ fn publish(
         if all == last {
             return Ok(());
         }
-        // A role without the right may have written records with the next numbers.
+        // Skip ahead on each retry: an unauthorised role may have taken the next numbers.
         let name = format!("{:08}", number.saturating_add(1 + attempts));
         let key = evidence::key(EVIDENCE_PREFIX, &[PLACE[0], PLACE[1], &name])?;
         let new = New { key: &key, audience: Audience::Everyone, host, time };
         match evidence::put(repository.client(), repository.keyring(), &new, &all) {
-            // Another check was faster.
+            // Another check took this number first.
             Err(EvidenceError::Taken { .. }) if attempts < LOOKED_AT_MAX as u32 => attempts += 1,
             put => return put,
         }
@@ -153,7 +153,7 @@ fn publish(
 }
 
 impl KnownDamage {
-    /// Updates these records: replaces what was known `before` by `known`.
+    /// Replaces the entries of `before` with those of `known`, keeping all others.
     fn updated(mut self, before: &KnownDamage, known: &KnownDamage) -> Self {
         self.packs.retain(|pack, bad| before.packs.get(pack) != Some(bad));
         self.accepted.retain(|key, parts| before.accepted.get(key) != Some(parts));
@@ -169,7 +169,7 @@ impl KnownDamage {
         self
     }
 
-    /// Whether somebody has accepted this damage: all of these `parts` under this key.
+    /// True if all of `parts` have been accepted under `key`.
     pub fn has_accepted(&self, key: &str, parts: &BTreeSet<String>) -> bool {
         self.accepted.get(key).is_some_and(|known| known.contains(WHOLE) || parts.is_subset(known))
     }

@@ -1,10 +1,11 @@
 //! Epoch records: the state of garbage collection, and the snapshots that are valid.
 //!
-//! Writers never wait for a collection, and no clock decides anything. Instead, a collection (`lifeboat
-//! prune`) goes through numbered records: packs are *condemned* (new backups store their chunks again), the
-//! *floor* is raised (backups that began earlier are no longer acknowledged), packs that are still not needed
-//! are *doomed*, deleted, and removed from the record. This file only decides what a record says and which
-//! step comes next. `epoch_store` does the rest; `tests::simulation` tests it with crashes and delays.
+//! Writers never wait for a collection, and nothing depends on clocks. Instead, a collection (`lifeboat
+//! prune`) advances through numbered records. First, packs are *condemned*: new backups store their chunks
+//! again. Next, the *floor* is raised: backups that began earlier are no longer acknowledged. Finally, packs
+//! that are still unneeded are *doomed*, deleted, and removed from the record. This file only defines the
+//! records and the order of steps. `epoch_store` does the I/O; `tests::simulation` tests the protocol with
+//! crashes and delays.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -15,28 +16,28 @@ use crate::base::ids::ObjectHash;
 use crate::base::time::Timestamp;
 use crate::crypto::sign::PublicKey;
 
-/// The record's schema, as its first field says.
+/// The value of the record's `schema` field.
 pub const SCHEMA: &str = "lifeboat.epoch/1";
 pub const PREFIX: &str = "epochs/";
 /// The highest number that a record can have: eight digits.
 pub const NUMBER_MAX: u64 = 99_999_999;
 
-/// One epoch record. The one with the highest number is valid.
+/// One epoch record. The record with the highest number is the current one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Epoch {
     /// Always [`SCHEMA`].
     pub schema: String,
-    /// Its number, as in its name; 0 is the repository before its first collection and is never stored.
+    /// The number in the record's key. 0 is the state before the first collection and is never stored.
     pub number: u64,
     /// Random, so that no two maintainers ever write the same record.
     pub nonce: String,
-    /// The machine that wrote it. Only it may collect if the store cannot pick one of two racing writers.
+    /// The machine that wrote this record. If the store lacks exclusive create, only that machine may prune.
     pub host: String,
-    /// When it was written; nothing depends on it.
+    /// When the record was written; informational only.
     pub time: Timestamp,
-    /// A backup that began at a lower number is not acknowledged.
+    /// A backup that began in an epoch below this is not acknowledged.
     pub floor: u64,
-    /// Snapshots with a lower number are only valid if they are in the ledger.
+    /// Snapshots from epochs below this are valid only if they are in the ledger.
     pub settled: u64,
     /// The number of the last record that condemned packs.
     pub since: u64,
@@ -44,12 +45,12 @@ pub struct Epoch {
     pub condemned: Option<ListName>,
     /// Packs that are being deleted.
     pub doomed: Option<ListName>,
-    /// Accepted snapshots: the only valid ones among those below `settled` or signed by a revoked key.
+    /// Accepted snapshots. A snapshot below `settled` or from a revoked key is valid only if listed here.
     pub ledger: Option<ListName>,
     /// Signing keys being removed: only what they signed before the next record remains valid.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub closing: BTreeSet<PublicKey>,
-    /// Removed signing keys: only their snapshots in the ledger are valid.
+    /// Removed signing keys. Their snapshots are valid only if they are in the ledger.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub revoked: BTreeSet<PublicKey>,
 }
@@ -76,7 +77,7 @@ impl Epoch {
         } else if self.floor < self.since {
             Step::Raise
         } else {
-            // Raised only once: two collectors that raised it alternately would never finish.
+            // Raise the floor only once: two collectors that took turns raising it would never finish.
             Step::Doom
         }
     }
@@ -90,7 +91,7 @@ impl Epoch {
         Self { since: self.number, condemned: Some(list), ..self }
     }
 
-    /// Raises the floor to the record that condemned packs, because earlier backups have ended.
+    /// Raises the floor to the record that condemned packs. Call once earlier backups have ended.
     pub fn raise(self) -> Self {
         Self { floor: self.since, ..self }
     }
@@ -101,7 +102,7 @@ impl Epoch {
         Self { settled, condemned: None, doomed: Some(doomed), ledger: Some(ledger), ..self }
     }
 
-    /// From now on, acknowledges no backup by `keys`.
+    /// Stops acknowledging backups signed by `keys`.
     pub fn close<'a>(mut self, keys: impl IntoIterator<Item = &'a PublicKey>) -> Self {
         self.closing.extend(keys);
         self
@@ -118,12 +119,12 @@ impl Epoch {
         self.closing.iter().chain(&self.revoked)
     }
 
-    /// Removes the doomed packs from the record, after no replica has them any more.
+    /// Removes the doomed packs from the record, once they are gone from every replica.
     pub fn retire(self) -> Self {
         Self { doomed: None, ..self }
     }
 
-    /// Whether a collection has invalidated a backup that began at `number`.
+    /// Whether a collection has invalidated a backup that began in epoch `number`.
     pub fn has_overtaken(&self, number: u64) -> bool {
         self.floor > number
     }
@@ -149,8 +150,8 @@ fn parse_number(digits: &str) -> Option<u64> {
 
 /// The name of a list of packs or snapshots: the number of its record, and the hash of its contents.
 ///
-/// The number shows which lists are garbage: one that was made for the newest record or an earlier one, but
-/// is not in the newest, can never be used again.
+/// The number identifies garbage: if a list's number is at most that of the newest record, and that record
+/// does not refer to it, the list can never be used again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct ListName {
     pub number: u64,

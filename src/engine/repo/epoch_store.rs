@@ -1,8 +1,8 @@
 //! Reads and writes epoch records and their lists.
 //!
-//! Only a record's number is contested, so creating its key is the only conditional write of the protocol.
-//! After creating a record, a collector checks again that it is the newest: old records are deleted, and a
-//! collector that was suspended could otherwise create one of them again and take that for success.
+//! Collectors compete only for a record's number, so creating its key is the protocol's only conditional
+//! write. After creating a record, a collector confirms that it is the newest. Old records are deleted, so a
+//! suspended collector could otherwise recreate one and mistake that for success.
 
 use std::collections::HashSet;
 use std::path::Path;
@@ -30,11 +30,11 @@ use crate::sys::file::{atomic_write, create_private_dir};
 use crate::sys::parallel;
 
 const SIGN_CONTEXT: &str = "epoch";
-/// First bytes of a list; the last is the version.
+/// Magic bytes at the start of a list; the last byte is the version.
 const LIST_MARK: &[u8; 8] = b"LBLIST\0\x01";
-/// Number of old records that are kept, for people who want to know what happened.
+/// Number of old records kept as an audit trail.
 const RECORDS_KEPT: u64 = 32;
-/// How often reading starts again because a collector was active in the meantime.
+/// Maximum read attempts while a collector keeps changing the records.
 const ATTEMPTS_MAX: u32 = 16;
 
 /// An epoch record that cannot be read or written.
@@ -50,7 +50,6 @@ pub enum EpochError {
          put an older state back; if that was you, run `lifeboat key trust` with the repository's fingerprint"
     )]
     RolledBack { known: u64, found: u64 },
-    /// The records change faster than they can be read.
     #[error("the epoch records change faster than they can be read; try again")]
     Restless,
     #[error("cannot record the last epoch seen")]
@@ -76,7 +75,7 @@ impl EpochError {
 /// The newest record, and the number for the next one.
 #[derive(Clone, Debug)]
 pub struct Newest {
-    /// The record; that with number 0 if there was no collection yet.
+    /// The newest record, or the default (number 0) before the first collection.
     pub epoch: Epoch,
     pub next: u64,
 }
@@ -107,13 +106,13 @@ pub fn newest(client: &Client, keyring: &Keyring) -> Result<Newest, EpochError> 
     Err(EpochError::Restless)
 }
 
-/// The number of a listed record, of which perhaps only the copy is left.
+/// The record number in a listed key, which may be that of a spare copy.
 fn number_of(meta: &ObjectMeta) -> Option<u64> {
     let key = meta.key.as_str();
     parse_record_key(spare::original_of(key).unwrap_or(key))
 }
 
-/// The newest record, if `known` was read earlier: records never change, so that one is not read again.
+/// The newest record. Skips the read if that is still `known`, because records never change.
 pub fn newest_since(client: &Client, keyring: &Keyring, known: &Epoch) -> Result<Epoch, EpochError> {
     let listed = client.list(PREFIX).map_err(EpochError::Store)?;
     let highest = listed.iter().filter_map(number_of).max();
@@ -127,7 +126,7 @@ fn read_record(client: &Client, keyring: &Keyring, number: u64) -> Result<Option
     read(client, record_key(number), limits::RECORD_MAX_BYTES, |body| decode_record(keyring, number, body))
 }
 
-/// The record `number`; none where no maintainer signed it.
+/// Decodes record `number`; `None` if it was not signed by a maintainer.
 fn decode_record(keyring: &Keyring, number: u64, body: &[u8]) -> Result<Option<Epoch>, String> {
     let (epoch, certificate) =
         record::decode::<Epoch>(keyring, SIGN_CONTEXT, body).map_err(|error| error.to_string())?;
@@ -137,7 +136,7 @@ fn decode_record(keyring: &Keyring, number: u64, body: &[u8]) -> Result<Option<E
     Ok((certificate.role >= Role::Maintainer).then_some(epoch))
 }
 
-/// Whether `body` is what the key of a record or list says.
+/// Whether `body` is a valid record or list for `key`.
 pub fn is_sound(keyring: &Keyring, key: &str, body: &[u8]) -> bool {
     match (parse_record_key(key), ListName::parse_key(key)) {
         (Some(number), _) => decode_record(keyring, number, body).is_ok(),
@@ -167,7 +166,7 @@ pub struct Standing {
     pub excluded: HashSet<PackName>,
 }
 
-/// The newest record, with the packs that no longer count.
+/// Reads the newest record and its condemned and doomed packs.
 pub fn standing(client: &Client, keyring: &Keyring) -> Result<Standing, EpochError> {
     with_lists(client, keyring, |epoch| {
         let mut excluded = HashSet::new();
@@ -178,7 +177,7 @@ pub fn standing(client: &Client, keyring: &Keyring) -> Result<Standing, EpochErr
     })
 }
 
-/// Reads the newest record, with `read` its lists too, and again if these were deleted meanwhile.
+/// Calls `read` to load the newest record's lists. Starts over if a list was deleted meanwhile.
 pub fn with_lists<T>(
     client: &Client,
     keyring: &Keyring,
@@ -217,7 +216,7 @@ pub fn advance(client: &Client, keyring: &Keyring, epoch: &Epoch) -> Result<Opti
     let key = Key::new(record_key(epoch.number)).map_err(EpochError::Store)?;
     let body = Bytes::from(body);
     let own = || {
-        // Several replicas may disagree about the winner; a single store has just named it.
+        // A single store has just confirmed our write, so cache it. Replicas may disagree about the winner.
         if client.store().replicas().is_none() {
             client.remember(&key, &body);
         }
@@ -239,7 +238,7 @@ pub fn write_list(client: &Client, number: u64, mut ids: Vec<[u8; 16]>) -> Resul
     let key = Key::new(name.key()).map_err(EpochError::Store)?;
     let body = Bytes::from(body);
     client.remember(&key, &body);
-    // The name determines the contents, so it does not matter which of the two is there first.
+    // Lists are content-addressed, so the list and its spare copy can be written in either order.
     match spare::create_both(client, &key, body) {
         Ok(()) | Err(StoreError::AlreadyExists { .. }) => Ok(name),
         Err(error) => Err(EpochError::Store(error)),
@@ -288,16 +287,16 @@ pub fn is_spent(key: &str, newest: &Epoch) -> bool {
             .is_some_and(|list| list.number <= newest.number && !newest.lists().any(|named| named == list))
 }
 
-/// The file with the highest number seen.
+/// The local file that holds the highest epoch number seen.
 const SEEN_FILE: &str = "epoch";
 
-/// The highest number that this machine has seen. Call it before the store: others may add one any moment.
+/// The highest epoch this machine has seen. Call before reading the store: other processes may raise it.
 pub fn seen(state_dir: &Path) -> u64 {
     let text = std::fs::read_to_string(state_dir.join(SEEN_FILE)).ok();
     text.and_then(|text| text.trim().parse().ok()).unwrap_or(0)
 }
 
-/// Refuses the record `found` if it is older than the one `known` before, and remembers the newest.
+/// Fails if `found` is older than epoch `known`; otherwise updates the highest epoch seen.
 pub fn check_seen(state_dir: &Path, known: u64, found: &Epoch) -> Result<(), EpochError> {
     if found.number < known {
         return Err(EpochError::RolledBack { known, found: found.number });
@@ -310,7 +309,7 @@ pub fn check_seen(state_dir: &Path, known: u64, found: &Epoch) -> Result<(), Epo
     Ok(())
 }
 
-/// Forgets the highest number seen, because a person has checked the repository and trusts it.
+/// Forgets the highest epoch seen, once the user has checked the repository and trusts it.
 pub fn forget_seen(state_dir: &Path) -> Result<(), EpochError> {
     Ok(crate::sys::file::remove_if_present(&state_dir.join(SEEN_FILE))?)
 }

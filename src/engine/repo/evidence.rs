@@ -1,10 +1,10 @@
-//! Evidence: signed records of runs and drills, in the repository to survive the loss of the site.
+//! Evidence: signed records of runs and drills, kept in the repository so that they outlive the site.
 //!
-//! A record is created once and never replaced; that one creation is also how two hosts contend for a name
-//! (see `Key::is_contested`). It names its own key, its host and its time, and its host signs all of it, so
-//! that no record can be forged, or moved to another name. It is encrypted like everything else: records that
-//! any host may have to answer are for [`Audience::Everyone`]; those with names and locations are for
-//! [`Audience::Keepers`], which excludes backup hosts.
+//! A record is created once and never replaced, so creation also settles a race between two hosts for a name
+//! (see `Key::is_contested`). The host's signature covers the record's key, host and time, so a record cannot
+//! be forged or renamed. Records are encrypted like everything else: for [`Audience::Everyone`] if any host
+//! may have to respond, or for [`Audience::Keepers`], which excludes backup hosts, if they contain names and
+//! locations.
 //!
 //! Published runbooks are such records too, below [`RUNBOOKS_PREFIX`]. They make hosts run commands, so
 //! readers use [`get_trusted`] to insist on a restorer's signature.
@@ -34,7 +34,7 @@ pub const EVIDENCE_PREFIX: &str = "evidence/";
 pub const RUNBOOKS_PREFIX: &str = "runbooks/";
 pub const SCHEMA: &str = "lifeboat.evidence/1";
 const SIGN_CONTEXT: &str = "evidence";
-/// Most invalid objects that are reported one by one.
+/// Maximum invalid objects reported individually.
 const TOLD_MAX: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -45,13 +45,13 @@ pub enum Audience {
     Keepers,
 }
 
-/// A record, as it is signed.
+/// The signed part of a record.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Evidence<T> {
     pub schema: String,
-    /// Its own object key.
+    /// The record's own object key.
     pub key: String,
-    /// The host that wrote it.
+    /// The host that wrote this record.
     pub host: String,
     pub time: Timestamp,
     pub body: T,
@@ -78,10 +78,10 @@ pub enum EvidenceError {
     Taken { key: String },
     #[error("there is no {key} in the repository")]
     NotFound { key: String },
-    /// The key slot's role is too small, or it is for another host.
+    /// The key slot lacks the required role, or is for another host.
     #[error(transparent)]
     Key(#[from] KeyError),
-    /// The record is not as its host wrote it.
+    /// The record is corrupt, altered or forged.
     #[error("{key} is not valid evidence: {what}")]
     Damaged { key: String, what: String },
     /// The signer's role does not allow this record.
@@ -104,7 +104,7 @@ impl EvidenceError {
         }
     }
 
-    /// True if the object is invalid whoever stored it: it is skipped and reported, and hides no others.
+    /// True if the object itself is invalid. Callers report and skip it, so it cannot hide valid records.
     pub fn proves_nothing(&self) -> bool {
         matches!(self, EvidenceError::Damaged { .. } | EvidenceError::Signer { .. })
     }
@@ -119,12 +119,12 @@ impl EvidenceError {
 pub struct New<'a> {
     pub key: &'a Key,
     pub audience: Audience,
-    /// The host that writes it; the key slot must allow it.
+    /// The writing host; the key slot must be allowed to sign as this host.
     pub host: &'a str,
     pub time: Timestamp,
 }
 
-/// The object key of `segments` below `prefix`, one of the two in this module.
+/// Joins `segments` into a key below `prefix`, which is `EVIDENCE_PREFIX` or `RUNBOOKS_PREFIX`.
 pub fn key(prefix: &str, segments: &[&str]) -> Result<Key, EvidenceError> {
     let text = format!("{prefix}{}", segments.join("/"));
     Key::new(text.clone()).map_err(|source| EvidenceError::store(&text, "named", source))
@@ -143,7 +143,7 @@ pub fn put<T: Serialize>(
     match client.create(new.key, object.clone()) {
         Ok(()) => Ok(()),
         Err(StoreError::AlreadyExists { .. }) => {
-            // It may be our own: the store's answer may have been lost.
+            // The existing object may be our own write, if the store's response was lost.
             let is_ours = match client.get_bounded(new.key, limits::RECORD_MAX_BYTES) {
                 Ok(found) => found == object,
                 Err(StoreError::TooLarge { .. }) => false,
@@ -176,7 +176,7 @@ pub fn list(client: &Client, prefix: &str) -> Result<Vec<Key>, EvidenceError> {
     Ok(keys)
 }
 
-/// The first names below `prefix`, in order, such as the runs below `evidence/runs/`.
+/// The names directly below `prefix`, in order, such as the runs below `evidence/runs/`.
 pub fn names(client: &Client, prefix: &str) -> Result<Vec<String>, EvidenceError> {
     let keys = list(client, prefix)?;
     let name = |key: &Key| Some(key.as_str().strip_prefix(prefix)?.split('/').next()?.to_owned());
@@ -203,7 +203,7 @@ pub fn get<T: DeserializeOwned>(
     keyring: &Keyring,
     key: &Key,
 ) -> Result<Verified<T>, EvidenceError> {
-    // A key with too small a role is not damage.
+    // An insufficient role is not damage, so it must not trigger a refetch.
     let decode = |object: &Bytes| match decode(keyring, key, object) {
         Err(error @ EvidenceError::Damaged { .. }) => Err(error),
         decoded => Ok(decoded),
@@ -214,7 +214,7 @@ pub fn get<T: DeserializeOwned>(
         Err(Unread::Store(StoreError::NotFound { .. })) => {
             Err(EvidenceError::NotFound { key: key.to_string() })
         }
-        // No record is that large. It must count as an invalid object, not as a failure of the store.
+        // No valid record is that large, so report an invalid object rather than a store failure.
         Err(Unread::Store(error @ StoreError::TooLarge { .. })) => {
             Err(EvidenceError::Damaged { key: key.to_string(), what: error.to_string() })
         }
@@ -222,12 +222,12 @@ pub fn get<T: DeserializeOwned>(
     }
 }
 
-/// True if `object` is a record that an enrolled host wrote under `key`.
+/// Checks that `object` is a record that an enrolled host wrote under `key`.
 pub fn verify(keyring: &Keyring, key: &Key, object: &[u8]) -> Result<(), EvidenceError> {
     decode::<serde_json::Value>(keyring, key, object).map(drop)
 }
 
-/// Messages about invalid objects below `place`: a few and a number, because anyone could store thousands.
+/// Cuts messages about invalid objects down to a few plus a count: anyone could store thousands.
 pub fn few(mut ignored: Vec<String>, place: &str) -> Vec<String> {
     if let Some(more) = ignored.len().checked_sub(TOLD_MAX).filter(|more| *more > 1) {
         ignored.truncate(TOLD_MAX);
@@ -236,7 +236,7 @@ pub fn few(mut ignored: Vec<String>, place: &str) -> Vec<String> {
     ignored
 }
 
-/// Rejects a record whose signer has a smaller role than `need`.
+/// Rejects a record whose signer's role is below `need`.
 pub fn require_signer<T>(found: &Verified<T>, need: Role) -> Result<(), EvidenceError> {
     let (key, label, have) = (found.record.key.clone(), found.signer.label.clone(), found.signer.role);
     if have >= need { Ok(()) } else { Err(EvidenceError::Signer { key, label, have, need }) }

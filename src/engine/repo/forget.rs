@@ -1,11 +1,11 @@
-//! People's decisions about snapshots: forget, protect, and take back.
+//! User decisions about snapshots: forget, protect and undo.
 //!
-//! Each decision is a signed record under a random name, so that machines never compete for one. Decisions
-//! are never changed: another record with its name takes one back, and their order does not matter. A
+//! Each decision is a signed record under a random name, so that machines never compete for a name. Decisions
+//! are immutable: a decision is undone by another record that names it, so their order does not matter. A
 //! forgotten snapshot is hidden at once, and can be brought back until the next `prune` deletes its data.
 //!
-//! Nobody forgets a protected snapshot knowingly, so where both decisions stand, one did not know of the
-//! other. The protection holds then: it can be released later, but deleted data does not come back.
+//! If a snapshot is both forgotten and protected, one decision was made without knowledge of the other.
+//! Protection wins: it can be released later, but deleted data does not come back.
 
 use std::collections::{HashMap, HashSet};
 
@@ -29,7 +29,7 @@ use crate::store::refetch::Unread;
 use crate::sys::parallel;
 
 pub const PREFIX: &str = "decisions/";
-/// The record's schema, as its first field says.
+/// The value of the record's `schema` field.
 pub const SCHEMA: &str = "lifeboat.decision/1";
 const SIGN_CONTEXT: &str = "decision";
 
@@ -38,7 +38,7 @@ const SIGN_CONTEXT: &str = "decision";
 pub enum Deed {
     Forget,
     Protect,
-    /// Takes back the decisions in `undoes`, for these snapshots.
+    /// Cancels the decisions in `undoes` for the listed snapshots.
     Undo,
 }
 
@@ -46,16 +46,16 @@ pub enum Deed {
 pub struct Decision {
     /// Always [`SCHEMA`].
     pub schema: String,
-    /// Its random name, as in its key: a copy under another name does not count.
+    /// The random name in the record's key. A copy stored under another name is invalid.
     pub name: SnapshotId,
     pub host: String,
     pub time: Timestamp,
     pub deed: Deed,
     pub snapshots: Vec<SnapshotId>,
-    /// The end of the protection; if missing, it does not end.
+    /// When the protection expires; `None` means never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub until: Option<Timestamp>,
-    /// The names of the decisions that are taken back.
+    /// The names of the decisions to undo.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub undoes: Vec<SnapshotId>,
 }
@@ -88,7 +88,7 @@ impl DecisionError {
 pub struct Decisions {
     /// Decisions with a valid signature.
     pub all: Vec<Decision>,
-    /// Unverifiable objects, with reasons. One could bring back a forgotten snapshot, so collection stops.
+    /// Unverifiable records, with reasons. They block collection, because any of them could undo a forget.
     pub damaged: Vec<(Key, String)>,
     undone: HashSet<(SnapshotId, SnapshotId)>,
     forgotten: HashSet<SnapshotId>,
@@ -130,7 +130,7 @@ impl Decisions {
         decisions
     }
 
-    /// The valid decisions of this kind, with each of their snapshots.
+    /// All (decision, snapshot) pairs of this kind that have not been undone.
     fn standing(&self, deed: Deed) -> impl Iterator<Item = (&Decision, SnapshotId)> {
         let of_sort = self.all.iter().filter(move |one| one.deed == deed);
         of_sort
@@ -146,14 +146,14 @@ impl Decisions {
         self.forgotten.contains(id)
     }
 
-    /// The snapshots that are protected at `now`, with the end of the protection; `None` if it does not end.
+    /// The snapshots that are protected at `now`, with their expiry times; `None` means never.
     pub fn protected(&self, now: Timestamp) -> HashMap<SnapshotId, Option<Timestamp>> {
         let mut protected = self.protection_ends();
         protected.retain(|_, end| end.is_none_or(|end| end > now));
         protected
     }
 
-    /// The end of the longest protection of each snapshot, past or not; `None` if it does not end.
+    /// The latest protection expiry of each snapshot, even if already past; `None` means never.
     fn protection_ends(&self) -> HashMap<SnapshotId, Option<Timestamp>> {
         let mut ends: HashMap<SnapshotId, Option<Timestamp>> = HashMap::new();
         for (one, id) in self.standing(Deed::Protect) {
@@ -163,8 +163,8 @@ impl Decisions {
         ends
     }
 
-    /// A decision that takes back every valid one of this kind about `snapshots`. Where a protection is taken
-    /// back, so is what it overruled: nobody expects that to take effect now.
+    /// Builds a decision that undoes every `deed` in force for `snapshots`. Undoing a protection also undoes
+    /// any forget that it overruled, which would otherwise take effect unexpectedly.
     pub fn undo(&self, deed: Deed, snapshots: &[SnapshotId]) -> New {
         let overruled = self
             .standing(Deed::Forget)
@@ -176,8 +176,8 @@ impl Decisions {
         New { deed: Deed::Undo, snapshots: snapshots.to_vec(), until: None, undoes }
     }
 
-    /// Obsolete decisions: their snapshots are not `stored`, or others have taken them back. Decisions that
-    /// take back others stay until those are gone.
+    /// Obsolete decisions: those that were undone, or whose snapshots are no longer `stored`. An undo stays
+    /// until the decisions that it cancels are gone.
     pub fn spent(&self, stored: &HashSet<SnapshotId>) -> Vec<Key> {
         let there: HashSet<SnapshotId> = self.all.iter().map(|one| one.name).collect();
         let is_spent = |one: &&Decision| match one.deed {
@@ -219,12 +219,12 @@ fn key_of(name: &SnapshotId) -> Result<Key, StoreError> {
     Key::new(format!("{PREFIX}{name}"))
 }
 
-/// Reads a decision; none if it was not signed by a maintainer.
+/// Reads a decision; `None` if it was not signed by a maintainer.
 fn read_one(client: &Client, keyring: &Keyring, key: &Key) -> Result<Option<Decision>, Unread<String>> {
     spare::get_verified(client, key, limits::RECORD_MAX_BYTES, |body| decode(keyring, key, body))
 }
 
-/// The decision `body` under `key`; none where no maintainer signed it.
+/// Decodes the decision stored at `key`; `None` if it was not signed by a maintainer.
 pub fn decode(keyring: &Keyring, key: &Key, body: &[u8]) -> Result<Option<Decision>, String> {
     let (decision, certificate) =
         record::decode::<Decision>(keyring, SIGN_CONTEXT, body).map_err(|error| error.to_string())?;

@@ -1,7 +1,7 @@
-//! Creates a repository: slots first, and config last, because the repository exists once it has a config.
+//! Creates a repository. The config is written after the slots, because it marks the repository as existing.
 //!
-//! The first slot also tests the store: it must be listed and readable at once; a second create must be
-//! refused, or it is recorded that it is not; and if objects should be locked, it must be locked.
+//! The first slot doubles as a test of the store. It must be listed and readable immediately, and locked if
+//! locking is enabled. The config records whether the store refuses to create it a second time.
 
 use std::sync::Arc;
 
@@ -21,8 +21,8 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 
-/// Creates a repository in `client`, with a slot for each of `recipients`. With the keyring `model` of
-/// another repository, both cut files in the same way, so that copies between them are cheap.
+/// Creates a repository in `client`, with a slot for each of `recipients`. If `model` is another repository's
+/// keyring, both will chunk files identically, so that copies between them are cheap.
 ///
 /// Fails without writing a config if any part of a repository already exists. An interrupted attempt leaves
 /// slots that match no config, and can be repeated.
@@ -61,7 +61,7 @@ pub fn create(
     Ok((config, keyring))
 }
 
-/// Writes a lost config again from the keys of `repository`, opened without one. For restorers only.
+/// Recreates a lost config from the keys of `repository`. Needs a restorer's key.
 pub fn rebuild_config(repository: &Repository) -> Result<(), OpenError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let root = keyring.root("writing the config").map_err(|error| OpenError::Slot(error.into()))?;
@@ -85,13 +85,13 @@ fn refuse_remains(client: &Client) -> Result<(), OpenError> {
         Err(error) => return Err(OpenError::Store(error)),
     }
     match Config::explain_missing(client)? {
-        // What an interrupted `init` has left.
+        // Keys without a config are leftovers of an interrupted `init`.
         ConfigError::NoRepository { .. } | ConfigError::Missing { folder: "keys/", .. } => Ok(()),
         remains => Err(remains.into()),
     }
 }
 
-/// Tests the store with a slot that was just written; returns whether one of several racing creates wins.
+/// Tests the store with a newly written slot; returns whether it supports exclusive create.
 fn try_store(client: &Client, slot: &Key) -> Result<bool, StoreError> {
     let unsound = |why: &str| StoreError::Unsupported { location: client.location(), why: why.into() };
     let body = client.get_bounded(slot, limits::SLOT_MAX_BYTES)?;

@@ -34,7 +34,7 @@ pub struct Keyring {
     public: PublicHalves,
     signing: SigningKey,
     root: Option<SigningKey>,
-    /// Newest first, because most objects are encrypted with it.
+    /// Newest generation first, because most objects are encrypted for that generation.
     index: Vec<Identity>,
     meta: Vec<Identity>,
     data: Vec<Identity>,
@@ -123,7 +123,7 @@ impl Keyring {
         &self.statement.host
     }
 
-    /// The host to sign as: the slot's own, or else the one named `machine`.
+    /// The host to sign as: the slot's host, or `machine` if the slot allows any host.
     pub fn host_or(&self, machine: &str) -> String {
         if self.host() == ANY_HOST { host_for_key(machine) } else { self.host().to_owned() }
     }
@@ -154,7 +154,7 @@ impl Keyring {
         &self.contents.certificate
     }
 
-    /// The slot's key as the index knows it.
+    /// The slot's identity as a publisher in the index.
     pub fn publisher(&self) -> Publisher {
         self.statement.publisher()
     }
@@ -217,11 +217,11 @@ impl Keyring {
     /// The root key, which signs config and certificates.
     pub fn root(&self, doing: &str) -> Result<&SigningKey, KeyError> {
         self.need(Role::Restorer, doing)?;
-        // `from_contents` rejects a restorer without it.
+        // `from_contents` rejects a restorer's slot without a root key.
         Ok(self.root.as_ref().expect("a restorer has the root key"))
     }
 
-    /// Fails if the role is too small; `doing` begins the message, as in "reading old data".
+    /// Fails if the slot's role is below `role`; `doing` begins the message, as in "reading old data".
     pub fn need(&self, role: Role, doing: &str) -> Result<(), KeyError> {
         if self.role() >= role {
             return Ok(());

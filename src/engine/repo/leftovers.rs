@@ -1,7 +1,7 @@
 //! Finds spare copies of objects that were deleted on purpose: by hand, or by a version without spare copies.
 //!
-//! When an object is lost, its copy is left as well. But deleted objects must not come back, least of all a
-//! removed key, so this finds the copies that nothing needs any more.
+//! A lost object also leaves its spare copy behind, and is restored from it. But deleted objects must not
+//! come back, least of all a removed key, so this module identifies the spares that are no longer needed.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -12,7 +12,7 @@ use crate::repo::open::Repository;
 use crate::repo::{epoch, epoch_store, forget, rotate, slots, snapshot, spare};
 use crate::store::ObjectMeta;
 
-/// Names deleted on purpose, of which only the spare copy is left. `listed` must be the whole repository.
+/// Deliberately deleted objects whose spare copy remains. `listed` must cover the whole repository.
 pub fn leftovers(repository: &Repository, listed: &[ObjectMeta]) -> Result<BTreeSet<String>, DecisionError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let names: HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();

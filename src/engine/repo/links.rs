@@ -1,16 +1,16 @@
-//! Determines which entries are names of the same file.
+//! Determines which entries are hard links to the same file.
 //!
-//! Snapshots record the device and inode at the source, but these numbers are reused: after a reboot, for
-//! the next disk in the same port, on network file systems. Entries copied from an earlier backup keep old
-//! numbers beside new ones, so equal numbers alone prove nothing. Names of the same file have all other
-//! metadata in common, so only such entries are linked.
+//! Snapshots record the device and inode at the source, but these numbers are reused: after a reboot, for the
+//! next disk in the same port, on network file systems. Entries copied from an earlier backup keep old
+//! numbers beside new ones, so equal numbers alone prove nothing. Entries are therefore linked only if all
+//! their other metadata matches too.
 
 use crate::repo::tree::{Entry, EntryKind};
 
-/// A hash over everything that the names of a file share; short, because there may be millions.
+/// A hash of everything that hard links to one file share. Kept short: there may be millions.
 pub type FileIdentity = [u8; 16];
 
-/// The identity of an entry that may have further names; `None` if it has none.
+/// The identity of a hard-linked entry; `None` if the entry has no other links.
 pub fn identity(entry: &Entry) -> Option<FileIdentity> {
     let (device, inode) = entry.hardlink.filter(|_| entry.kind != EntryKind::Dir)?;
     let mut hasher = blake3::Hasher::new();

@@ -9,9 +9,9 @@ use crate::sys::error::show_path;
 use crate::text::escape;
 use crate::text::similar::{SIMILARITY_MIN, plain, similarity};
 
-/// Most links followed in one path; the kernel has the same limit.
+/// Maximum symbolic links followed in one path; the kernel has the same limit.
 const LINKS_MAX: usize = 40;
-/// Most similar names suggested for a missing one.
+/// Maximum suggestions for a missing name.
 const NEAR_MAX: usize = 3;
 
 /// A path in a snapshot, for messages; the root is the empty path.
@@ -21,7 +21,7 @@ pub fn show(path: &[u8]) -> String {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Found {
-    /// The names down to it, with links resolved; empty for the root of the snapshot.
+    /// The path components, with links resolved; empty for the root of the snapshot.
     pub names: Vec<Vec<u8>>,
     /// `None` for the root, which has no entry.
     pub entry: Option<Entry>,
@@ -50,7 +50,7 @@ pub enum Missing {
         path: Vec<u8>,
         /// Paths in the same directory with similar names.
         near: Vec<Vec<u8>>,
-        /// The last link on the way, and its target.
+        /// The last link followed, with its target.
         link: Option<(Vec<u8>, Vec<u8>)>,
     },
     /// The path continues below an entry that is not a directory.

@@ -1,4 +1,4 @@
-//! Published runbooks and configurations that this machine has seen: `check` reports missing ones.
+//! Tracks the published runbooks and configurations seen here, so that `check` can report their loss.
 
 use std::collections::BTreeSet;
 use std::path::Path;

@@ -1,6 +1,6 @@
-//! Opens a repository: its config, key slot and fingerprint, and then, as a further state, its index.
+//! Opens a repository in two stages: first its config, key slot and fingerprint, then its index.
 //!
-//! The states are types, so that a call that needs the index does not compile without one.
+//! Each stage is its own type, so a call that needs the index does not compile without one.
 
 use std::collections::{HashMap, HashSet};
 use std::path::{Path, PathBuf};
@@ -57,7 +57,7 @@ pub enum OpenError {
     Index(#[from] IndexError),
     #[error(transparent)]
     Session(#[from] SessionError),
-    /// It is not the repository that this machine remembers.
+    /// The repository does not match this machine's pin.
     #[error(transparent)]
     Pin(#[from] PinError),
 }
@@ -85,7 +85,7 @@ pub struct Repository {
 }
 
 impl Repository {
-    /// Opens the repository in `client` with the first fitting identity; `pinned` is the known fingerprint.
+    /// Opens the repository in `client` with the first matching identity; `pinned` is the known fingerprint.
     pub fn open(
         client: Client,
         config: Config,
@@ -124,7 +124,7 @@ impl Repository {
         &self.client
     }
 
-    /// This repository through [`Client::remembering`]: no small object is read twice.
+    /// A clone that caches small objects; see [`Client::remembering`].
     pub fn remembering(&self) -> Self {
         Self { client: self.client.remembering(), ..self.clone() }
     }
@@ -153,7 +153,7 @@ impl Repository {
         Chunker::new(&params, &self.keyring.chunker_seed())
     }
 
-    /// Receives local problems that do not end the operation.
+    /// Receives non-fatal local problems.
     pub fn listener(&self) -> &Listener {
         &self.paths.listener
     }
@@ -163,7 +163,7 @@ impl Repository {
         self.paths.cache.join(format!("{}-{}", self.id(), place.short()))
     }
 
-    /// Where this machine remembers how far the repository had come.
+    /// Where this machine records the latest repository state it has seen, to detect rollbacks.
     pub fn history_dir(&self) -> PathBuf {
         history_dir(&self.paths.state, self.id(), &self.client.location())
     }
@@ -172,7 +172,7 @@ impl Repository {
         twins::own_id(&self.paths.state)
     }
 
-    /// This machine, for a snapshot of `now`.
+    /// This machine's identity, to be recorded in a snapshot taken at `now`.
     pub fn machine(&self, now: Timestamp) -> Option<Machine> {
         twins::own(&self.paths.state, &self.state_dir(), now)
     }
@@ -181,13 +181,13 @@ impl Repository {
         self.paths.state.join(self.id().to_string())
     }
 
-    /// Loads the index for reading. Packs that are missing or have a wrong size are ignored, so that a chunk
-    /// that was stored again is read from its new place; damaged packs are used last.
+    /// Loads the index for reading. Packs that are missing or have the wrong size are ignored, so that a
+    /// chunk that was stored again is read from its new location; damaged packs are used last.
     pub fn load_index(self) -> Result<IndexedRepository, OpenError> {
         Ok(self.survey_all()?.indexed)
     }
 
-    /// Like [`Self::load_index`], with the packs that any replica has.
+    /// Like [`Self::load_index`], but also returns the packs present on any replica.
     pub fn survey_all(self) -> Result<Survey, OpenError> {
         self.survey_of(&HashSet::new(), false)
     }
@@ -206,9 +206,9 @@ impl Repository {
         Ok(Survey { indexed: self.put_together(index, &stored, doomed, damage).0, stored })
     }
 
-    /// Combines the index with the listing. Look-ups will ignore missing packs and `excluded` ones. Also
-    /// returns the packs that should be stored but are not. Packs deleted by garbage collection do not count
-    /// as lost, nor do those that nobody relies on.
+    /// Combines the index with the listing, so that look-ups ignore missing and `excluded` packs. Also
+    /// returns the damaged and lost packs. A missing pack is not lost if garbage collection deleted it or
+    /// nobody relies on it.
     fn put_together(
         self,
         index: Index,
@@ -230,10 +230,10 @@ impl Repository {
         (IndexedRepository::new(self, index, damage), bad)
     }
 
-    /// Refuses an older state of the repository than the record `known`, which this machine has seen.
+    /// Fails if the repository was rolled back to before epoch `known`, which this machine has seen.
     pub fn check_seen(&self, known: u64, found: &Epoch) -> Result<(), EpochError> {
         match epoch_store::check_seen(&self.history_dir(), known, found) {
-            // Without this file, everything works, except that a return to an older state is not detected.
+            // Only warn: without the local file everything works except rollback detection.
             Err(EpochError::Local(error)) => {
                 self.paths.listener.warn(&format!("{error}: {}", error.source));
                 Ok(())
@@ -257,7 +257,8 @@ impl Repository {
             if bad.iter().all(is_known) || !self.client.away().is_empty() {
                 return Ok((session, indexed, bad));
             }
-            // A collector may have deleted them since the index was read. They are lost if none was at work.
+            // A collector may have deleted the packs since the index was read. Retry until the epoch is
+            // stable.
             let epoch = epoch_store::newest(&self.client, &self.keyring).map_err(SessionError::Epoch)?.epoch;
             if before == Some(session.epoch()) && epoch.number == session.epoch() {
                 return Ok((session, indexed, bad));
@@ -267,8 +268,9 @@ impl Repository {
         }
     }
 
-    /// Sends as many requests at once as is allowed: packs must be listed after the epoch record was read.
-    /// The index may be read meanwhile: condemned, doomed and missing packs are removed from it later.
+    /// One attempt to begin a session, with requests in parallel where possible. Packs must be listed after
+    /// the epoch record is read. The index can load meanwhile, because condemned, doomed and missing packs
+    /// are excluded from it afterwards.
     fn try_session(self, host: &str, now: Timestamp) -> Result<Begun, OpenError> {
         let known = epoch_store::seen(&self.history_dir());
         let begin = || {
@@ -309,8 +311,8 @@ impl Repository {
 /// A session, the index for it, and the packs that are lost or damaged.
 type Begun = (Session, IndexedRepository, Vec<PackName>);
 
-/// Like [`Repository::history_dir`]. It belongs to the location, because a copy of the whole repository
-/// elsewhere has the same id, and lacks everything added here since, which is no attack.
+/// Like [`Repository::history_dir`]. History is kept per location, because an older copy of the repository
+/// elsewhere has the same id and must not be mistaken for a rollback attack.
 pub fn history_dir(state: &Path, id: RepositoryId, location: &str) -> PathBuf {
     let place = Known::of(state, location);
     state.join(id.to_string()).join(format!("history-{}", place.short()))
@@ -327,8 +329,8 @@ fn forgetful(paths: &LocalPaths, error: &PinError) {
     paths.listener.unusable(Local::State, &chain(error));
 }
 
-/// Fails if the repository is not the one that the configuration, or else this machine, knows. Returns true
-/// if it is known at all. It needs no key, so that nobody uses one on the wrong repository.
+/// Checks the fingerprint against `pinned`, or failing that against this machine's pin. Returns false if
+/// there is no pin. Needs no key, so it can run before a key is used on the wrong repository.
 pub fn check_fingerprint(
     client: &Client,
     config: &Config,
@@ -342,7 +344,7 @@ pub fn check_fingerprint(
             Ok(true)
         }
         None => match Known::of(&paths.state, &client.location()).check(&found) {
-            // An attacker with write access to the repository cannot cause this.
+            // Safe to continue: an attacker with write access to the repository cannot cause a local error.
             Err(error @ PinError::Local { .. }) => {
                 forgetful(paths, &error);
                 Ok(true)
@@ -352,7 +354,7 @@ pub fn check_fingerprint(
     }
 }
 
-/// Packs in the index that the store does not have with any of the lengths that segments state.
+/// Indexed packs that are missing from the store, or whose stored length matches no segment.
 pub fn gone_packs(packs: &[PackRow], stored: &HashMap<PackName, u64>) -> Vec<PackName> {
     let same = packs.chunk_by(|one, next| one.name == next.name);
     let is_gone = |rows: &&[PackRow]| !rows.iter().any(|row| stored.get(&row.name) == Some(&row.sealed_len));

@@ -1,9 +1,9 @@
 //! This machine's record of a repository: its fingerprint, and the slot that opened it.
 //!
-//! The record belongs to the location and not to the repository's id, because an attacker who replaces a
-//! whole repository also replaces its id. Symbolic links in the location are not resolved, because an
-//! attacker could put a link there as well. A pin expresses trust and is only changed by `lifeboat key
-//! trust`. The slot is merely a hint that avoids trying all of them, and is ignored if it is wrong.
+//! The record is keyed by location, not by repository id, because an attacker who replaces a whole repository
+//! also replaces its id. Symbolic links in the location are not resolved, because an attacker could put a
+//! link there as well. A pin expresses trust and is only changed by `lifeboat key trust`. The slot is merely
+//! a hint that avoids trying every slot, and is ignored if it is wrong.
 
 use std::path::{Path, PathBuf};
 
@@ -16,10 +16,10 @@ use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
 
 const FILE_MAX_BYTES: u64 = 4096;
 
-/// The repository is not the known one, or the pin cannot be used.
+/// The repository does not match its pin, or the pin cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum PinError {
-    /// Another repository has taken the place of the known one.
+    /// A different repository has replaced the pinned one.
     #[error(
         "the repository at {location} has fingerprint {found}, but this machine knows it as {pinned}; \
          somebody may have put another repository in its place; nothing was read or written"
@@ -51,7 +51,7 @@ pub struct Known {
 impl Known {
     /// Uses the record in the state directory `state` for the repository at `location`.
     pub fn of(state: &Path, location: &str) -> Self {
-        // A relative path would mean another place in every directory.
+        // Make paths absolute, so that the pin does not depend on the working directory.
         let is_path = !location.contains("://");
         let absolute = is_path.then(|| std::path::absolute(location).ok()).flatten();
         let absolute = absolute.as_deref().unwrap_or(Path::new(location));
@@ -59,7 +59,7 @@ impl Known {
         Self { location: location.to_owned(), directory: state.join("known"), place }
     }
 
-    /// A short name for the location, for directories that belong to it.
+    /// A short hash of the location, for use in directory names.
     pub fn short(&self) -> &str {
         &self.place[..8]
     }

@@ -9,11 +9,12 @@ use crate::repo::keyring::Keyring;
 #[derive(Clone, Debug)]
 pub struct Published {
     pub certificate: Certificate,
-    /// Its encoded form.
+    /// The certificate in its signed, stored form.
     pub signed: SignedCertificate,
 }
 
-/// Verifies a segment. Its packs are its signer's, unless that is a maintainer who merged others' segments.
+/// Verifies a segment and returns its publisher: the signer, or the original publisher if a maintainer merged
+/// the segment.
 pub fn verify_segment(keyring: &Keyring, segment: &Segment) -> Result<Published, String> {
     let header = &segment.header;
     let signer = read(keyring, &header.certificate)?;

@@ -26,9 +26,9 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::refetch::with_refetch;
 
-/// Most plaintext of blocks kept.
+/// Maximum bytes of decompressed blocks in the cache.
 const BLOCK_CACHE_BYTES: usize = 64 << 20;
-/// Most headers of packs kept.
+/// Maximum number of cached pack headers.
 const READERS_MAX: usize = 4096;
 
 /// A chunk or tree that cannot be read.
@@ -36,7 +36,7 @@ const READERS_MAX: usize = 4096;
 pub enum ReadError {
     #[error(transparent)]
     Key(#[from] KeyError),
-    /// The chunk is neither in the index nor in any pack that the index lacks.
+    /// The chunk is neither in the index nor in any unindexed pack.
     #[error("chunk {id} is in no pack: it is lost")]
     Missing { id: ChunkId },
     #[error(transparent)]
@@ -80,7 +80,7 @@ pub struct IndexedRepository {
     repository: Repository,
     index: Index,
     damage: KnownDamage,
-    /// Blocks that this run could not read, each with its pack.
+    /// Blocks that this run could not read, as (pack, offset).
     met: Mutex<BTreeSet<(PackName, u32)>>,
     data_key: Secret32,
     meta_key: Secret32,
@@ -89,9 +89,9 @@ pub struct IndexedRepository {
     pub(super) ahead: Arc<ReadAhead>,
     /// The last pack that was damaged in one replica and intact in another.
     rescued: Mutex<Option<(PackName, Bytes)>>,
-    /// The damaged block that was last read as far as possible.
+    /// The most recently salvaged block.
     pub(super) salvaged: Mutex<Option<((PackName, u32), Bytes)>>,
-    /// Held while copies are compared, so that other threads use the result.
+    /// Held while replicas are compared, so that other threads wait and reuse the result.
     pub(super) rescuing: Mutex<()>,
     /// True after searching all packs for chunks that are not in the index.
     pub(super) searched: Mutex<bool>,
@@ -152,7 +152,7 @@ impl IndexedRepository {
         self.met.lock().unwrap_or_else(PoisonError::into_inner).insert((pack, offset));
     }
 
-    /// The known damage, if this run has found more.
+    /// The updated damage record, or `None` if this run found no new damage.
     pub fn newly_known(&self) -> Option<KnownDamage> {
         let mut known = self.damage.clone();
         for (pack, offset) in &*self.met.lock().unwrap_or_else(PoisonError::into_inner) {
@@ -168,7 +168,7 @@ impl IndexedRepository {
         }
     }
 
-    /// The location of a chunk. All packs are searched before it counts as missing.
+    /// The location of a chunk. Searches unindexed packs before reporting the chunk as missing.
     pub fn locate(&self, kind: ChunkKind, id: &ChunkId) -> Result<Location, ReadError> {
         if let Some(place) = self.find(kind, id)? {
             return Ok(place);
@@ -177,7 +177,7 @@ impl IndexedRepository {
         self.find(kind, id)?.ok_or(ReadError::Missing { id: *id })
     }
 
-    /// The best place of a chunk, verified first if segments disagree about its length.
+    /// The best location of a chunk, verified first if segments disagree about its length.
     fn find(&self, kind: ChunkKind, id: &ChunkId) -> Result<Option<Location>, ReadError> {
         let Some(found) = self.index.find(kind, id)? else { return Ok(None) };
         if !found.is_disputed {
@@ -232,7 +232,7 @@ impl IndexedRepository {
         readers.insert(pack, Arc::clone(reader));
     }
 
-    /// The verified plaintext of one chunk, from any place that has it.
+    /// The verified plaintext of one chunk, from any of its locations.
     pub fn read_chunk(&self, kind: ChunkKind, id: &ChunkId) -> Result<Bytes, ReadError> {
         let place = self.locate(kind, id)?;
         match self.read_at(id, &place) {
@@ -276,8 +276,9 @@ impl IndexedRepository {
         }
     }
 
-    /// Reads one plaintext range of a pack. If it does not verify, it is fetched again with the header, whose
-    /// last bytes only the data after them verifies. After that, another replica's copy is used.
+    /// Reads one plaintext range of a pack. If verification fails, refetches both the range and the header,
+    /// because damage in the header's last bytes only shows when data is decrypted. If that fails too, tries
+    /// the other replicas.
     pub fn read_plain(
         &self,
         pack: &PackName,
@@ -302,7 +303,7 @@ impl IndexedRepository {
             }
             Ok(read) => {
                 if was_damaged {
-                    // The damaged copy is replaced; comparing all copies shows which one it is.
+                    // Best effort: compare all replicas to find and replace the damaged copy.
                     let _ = self.from_copies(&row, |_, _| Some(()));
                 }
                 Ok(read)
@@ -384,7 +385,7 @@ impl IndexedRepository {
         }
     }
 
-    /// Passes on the ids of `list` in order; an indirect list is read one chunk at a time.
+    /// Calls `take` with each id of `list` in order; an indirect list is read one chunk at a time.
     pub fn each_id<E>(
         &self,
         list: &ChunkList,
@@ -429,7 +430,7 @@ impl IndexedRepository {
         Ok(bytes)
     }
 
-    /// The entries of a directory, sorted by name, and what it left out.
+    /// The entries of a directory, sorted by name, and the record of what the backup left out.
     pub fn read_directory(&self, list: &ChunkList) -> Result<(Vec<Entry>, LeftOut), ReadError> {
         tree::decode_directory(&self.read_tree_bytes(list)?).map_err(ReadError::Tree)
     }
@@ -458,7 +459,7 @@ fn block_of(
         .map_err(|error| pack_error(location.pack, error))
 }
 
-/// A pack's error, separating failures of the store from damage.
+/// Converts a `PackError`, separating store failures from damage.
 pub fn pack_error(pack: PackName, error: PackError<StoreError>) -> ReadError {
     match error {
         PackError::Fetch(source) => ReadError::Fetch { pack, source },

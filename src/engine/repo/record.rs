@@ -17,7 +17,7 @@ use crate::repo::certificate::{Certificate, CertificateError, SignedCertificate}
 use crate::repo::config::RepositoryId;
 use crate::repo::keyring::Keyring;
 
-/// The second line.
+/// The second line of a record.
 #[derive(Serialize, Deserialize)]
 struct Seal {
     certificate: SignedCertificate,
@@ -57,7 +57,7 @@ pub fn encode(keyring: &Keyring, context: &str, body: &impl Serialize) -> Result
     Ok(text)
 }
 
-/// Encodes `body`, of at most `max_bytes`, for `recipient` only: compressed, padded and encrypted.
+/// Signs, compresses, pads and encrypts `body` for `recipient`. Fails if the text exceeds `max_bytes`.
 pub fn seal(
     keyring: &Keyring,
     context: &str,

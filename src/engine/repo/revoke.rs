@@ -18,17 +18,17 @@ use crate::repo::open::Repository;
 use crate::repo::snapshot::{self, Snapshot, SnapshotError};
 use crate::store::client::Client;
 
-/// How often a record is written again because a collector was faster.
+/// Maximum attempts to write a record when racing with a collector.
 const ATTEMPTS_MAX: usize = 16;
 
 #[derive(Debug, thiserror::Error)]
 pub enum RevokeError {
     #[error(transparent)]
     Epoch(#[from] EpochError),
-    /// It is unknown which snapshots the keys have signed.
+    /// The snapshots signed by the keys cannot be determined.
     #[error(transparent)]
     Snapshots(#[from] SnapshotError),
-    /// The store cannot let exactly one of two writers of a record win.
+    /// A collection is running, and the store lacks the exclusive create needed to race with it.
     #[error(
         "{machine} is collecting garbage, and the store cannot coordinate two machines; run it again when \
         that has finished"
@@ -59,7 +59,7 @@ pub fn refuse(client: &Client, keyring: &Keyring) -> Result<Epoch, RevokeError> 
     if epoch.removed().any(|key| *key == own) { Err(RevokeError::Revoked) } else { Ok(epoch) }
 }
 
-/// Revokes `keys`, and returns how many of their snapshots remain valid. Continues an interrupted one.
+/// Revokes `keys`, resuming any interrupted attempt. Returns how many of their snapshots remain valid.
 pub fn revoke(
     client: &Client,
     keyring: &Keyring,
@@ -76,7 +76,7 @@ pub fn revoke(
         if !config.has_exclusive_create() && newest.epoch.next_step() != Step::Condemn {
             return Err(RevokeError::Busy { machine: newest.epoch.host });
         }
-        // The machine that collects garbage stays the same.
+        // Keep the previous record's host, which determines the machine that may prune.
         let epoch = epoch_store::successor(&newest, &newest.epoch.host, now);
         let epoch = if keys.is_subset(&newest.epoch.removed().copied().collect()) {
             let ledger = epoch_store::read_ledger(client, &newest.epoch)?;
@@ -87,14 +87,14 @@ pub fn revoke(
         } else {
             epoch.close(keys)
         };
-        // If somebody else was faster, the next round decides what remains to be done.
+        // If another writer won the race, the next iteration works out what remains to be done.
         epoch_store::write(client, keyring, &epoch)?;
     }
     Err(EpochError::Restless.into())
 }
 
-/// Makes snapshots valid that a removed key has signed, because a person vouches for them: they may have been
-/// unreadable or away when the key was removed. Those that a collection has passed by stay void.
+/// Accepts snapshots signed by a removed key, once the user vouches for them: they may have been unreadable
+/// or on an offline replica when the key was removed. Snapshots from before the `settled` epoch stay void.
 pub fn admit(repository: &Repository, snapshots: &[&Snapshot], now: Timestamp) -> Result<(), RevokeError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     for _ in 0..ATTEMPTS_MAX {

@@ -1,8 +1,8 @@
-//! Rotates the repository's keys: new ones for everything that will be stored.
+//! Rotates the repository's keys, so that all future data is encrypted with new keys.
 //!
 //! Each remaining slot gets the new private keys for its role, encrypted for its own recipient. Then the new
-//! generation is published, and everything new is encrypted for it. Before that nobody uses it, so an
-//! interrupted rotation simply starts again. Stored data stays as it is, for the old keys.
+//! generation is published, and all new data is encrypted for it. The generation is unused until then, so an
+//! interrupted rotation simply starts again. Existing data is not re-encrypted.
 
 use std::collections::HashSet;
 
@@ -69,7 +69,7 @@ pub fn rotate(
     Ok(Rotated { generation: number, slots: holders.into_iter().map(|(slot, _)| slot).collect() })
 }
 
-/// Deletes the keys from earlier rotations, which are also included in the newest ones.
+/// Deletes the key files of earlier rotations; the newest files include their keys.
 fn clear_away(client: &Client, newest: &Generation) -> Result<(), SlotError> {
     let listed = client.list(PREFIX).map_err(store_error)?;
     for key in spare::doubled(listed.iter().map(|meta| meta.key.as_str())) {
@@ -80,7 +80,7 @@ fn clear_away(client: &Client, newest: &Generation) -> Result<(), SlotError> {
     Ok(())
 }
 
-/// Whether `key` has the keys that a slot got with an earlier rotation than `newest`.
+/// True if `key` names a slot's key file from a rotation other than `newest`.
 pub fn is_outdated(key: &str, newest: &Generation) -> bool {
     let own = renewal_key("", newest);
     is_renewal(key) && own.is_ok_and(|own| !key.ends_with(own.as_str().trim_start_matches(PREFIX)))

@@ -1,8 +1,8 @@
 //! Reads damaged blocks as far as possible.
 //!
-//! One damaged byte makes 64 KiB fail to verify, and a block of a megabyte, in which there may be hundreds of
-//! small files, fail to decompress. What lies before the damage still decompresses, and each chunk in it is
-//! compared with its id like any other.
+//! A single damaged byte makes 64 KiB fail verification, and stops a megabyte block with perhaps hundreds of
+//! small files from decompressing. The data before the damage still decompresses, and each chunk in it is
+//! verified against its id as usual.
 
 use std::sync::PoisonError;
 
@@ -13,7 +13,7 @@ use crate::index::rows::Location;
 use crate::repo::read::IndexedRepository;
 
 impl IndexedRepository {
-    /// The block at `location`, if it was salvaged last.
+    /// The block at `location`, if it is the most recently salvaged block.
     pub(super) fn salvaged(&self, location: &Location) -> Option<Bytes> {
         let last = self.salvaged.lock().unwrap_or_else(PoisonError::into_inner);
         let key = (location.pack, location.block_offset);
@@ -22,7 +22,7 @@ impl IndexedRepository {
         last.as_ref().filter(is_it).map(|(_, block)| block.clone())
     }
 
-    /// The damaged block at `location`, right up to the damage. The rest of it is anything.
+    /// Reads the damaged block at `location`. The result is correct up to the damage and arbitrary after it.
     pub(super) fn salvage(&self, location: &Location) -> Option<Bytes> {
         if let Some(block) = self.salvaged(location) {
             return Some(block);

@@ -1,4 +1,4 @@
-//! Searches for a chunk before it counts as lost: tries all of its places, lists the segments again, and
+//! Searches for a chunk before declaring it lost: tries all its locations, lists the segments again, and
 //! reads the directories of packs that no segment describes.
 
 use std::collections::HashSet;
@@ -17,11 +17,11 @@ use crate::store::error::StoreError;
 use crate::sys::parallel;
 use crate::text::format;
 
-/// Directories read at once.
+/// Number of pack directories read concurrently.
 const AT_ONCE: usize = 8;
 
 impl IndexedRepository {
-    /// Reads the chunk from any other place than `bad`.
+    /// Reads the chunk from any location other than `bad`.
     pub(super) fn read_elsewhere(&self, kind: ChunkKind, id: &ChunkId, bad: &Location) -> Option<Bytes> {
         let mut tried = HashSet::from([*bad]);
         let mut from_known = || {
@@ -35,7 +35,7 @@ impl IndexedRepository {
         })
     }
 
-    /// True if the pack's own directory has the chunk or is unreadable; else only a segment was wrong.
+    /// False if the pack's directory shows that the chunk is not at `place`, so only the index is wrong.
     pub(super) fn is_placed_there(&self, id: &ChunkId, place: &Location) -> bool {
         let reader = self.pack_reader(&place.pack, place.kind, place.pack_len);
         let directory =
@@ -52,7 +52,7 @@ impl IndexedRepository {
         })
     }
 
-    /// Adds all stored packs that are not in the index; done only once, because it takes a while.
+    /// Adds all unindexed packs to the index. This is slow, so it runs only once.
     pub fn search(&self) -> Result<(), ReadError> {
         let mut is_done = self.searched.lock().unwrap_or_else(PoisonError::into_inner);
         if *is_done {
@@ -86,7 +86,7 @@ impl IndexedRepository {
         name: PackName,
         sealed_len: u64,
     ) -> Result<Option<(PackRow, Directory)>, ReadError> {
-        // The other key is tried as well.
+        // The name suggests the pack's kind, but try the other kind's key as well.
         let (likely, other) = if is_meta_name(&name) {
             (ChunkKind::Meta, ChunkKind::Data)
         } else {

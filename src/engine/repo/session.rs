@@ -34,7 +34,7 @@ pub struct SessionRecord {
     pub schema: String,
     pub id: SnapshotId,
     pub host: String,
-    /// When the session began; collectors decide by this how long to wait for it.
+    /// When the session began; collectors use this to decide how long to wait.
     pub started: Timestamp,
 }
 
@@ -64,7 +64,6 @@ pub enum SessionError {
     Segment(#[source] SegmentError),
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
-    /// Another object has the snapshot's name.
     #[error("another object has the name of this snapshot; run the backup again")]
     Taken,
     #[error(
@@ -129,7 +128,7 @@ impl Announced {
             .map_err(|source| SessionError::Record { key: text.clone(), source })?;
         let key = Key::new(text).map_err(SessionError::Store)?;
         if let Err(error) = client.create(&key, Bytes::from(body)) {
-            // Some replicas may have it all the same.
+            // Best-effort clean-up: the failed write may still have reached some replicas.
             let _ = client.delete(&key);
             return Err(SessionError::Store(error));
         }
@@ -159,12 +158,12 @@ impl Announced {
 #[derive(Clone, Debug, Default)]
 pub struct SegmentChain {
     pub last: Option<ObjectHash>,
-    /// Their names, in order.
+    /// The names of the segments, in order.
     pub names: Vec<SegmentName>,
 }
 
 impl Session {
-    /// Like `announce`, and then reads the newest epoch record.
+    /// Announces a session, then reads the newest epoch record.
     pub fn begin(
         client: &Client,
         keyring: &Keyring,
@@ -196,7 +195,7 @@ impl Session {
     /// Sorts `rows`, whose packs are durable, and publishes them as the session's next segment.
     pub fn publish(&self, keyring: &Keyring, rows: &mut SegmentRows) -> Result<SegmentName, SessionError> {
         rows.sort();
-        // Held while storing, because the segments of a session form a chain.
+        // Hold the lock during the upload, because the segments of a session form a chain.
         let mut chain = self.chain.lock().unwrap_or_else(PoisonError::into_inner);
         let header = SegmentHeader {
             session: self.id,
@@ -232,7 +231,8 @@ impl Session {
                 return Err(error);
             }
         };
-        // Read last: a collection that begins later will list the snapshot before it deletes anything.
+        // Read the epoch after storing the snapshot: any later collection will see it before deleting
+        // anything.
         let (_, newest) = beside(
             || self.client.delete(&self.key),
             || epoch_store::newest_since(&self.client, keyring, &self.standing.epoch),
@@ -258,7 +258,7 @@ impl Session {
         match self.client.create(&key, object.clone()) {
             Ok(()) => Ok(hash),
             Err(StoreError::AlreadyExists { .. }) => {
-                // This may be our own write, whose answer was lost.
+                // The existing object may be our own write, if the store's response was lost.
                 let found = self.client.get_bounded(&key, limits::SNAPSHOT_MAX_BYTES);
                 let is_own = found.map_err(SessionError::Store)? == object;
                 if is_own { Ok(hash) } else { Err(SessionError::Taken) }

@@ -1,7 +1,8 @@
 //! Key slots: `keys/<slot>.age`, one small age file each, encrypted for ONE recipient.
 //!
-//! Recipients come and go with their slots; data is never rewritten. Removing a slot does not affect copies
-//! that its owner may have made. To exclude somebody reliably, the repository needs new key pairs.
+//! Recipients are added and removed with their slots; data is never rewritten. Removing a slot does not
+//! affect copies that its owner may have made. To exclude somebody reliably, the repository needs new key
+//! pairs.
 
 pub mod certificates;
 pub mod contents;
@@ -37,12 +38,12 @@ const SUFFIX: &str = ".age";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SlotInfo {
-    /// Its name, between `keys/` and `.age`.
+    /// The part of the object key between `keys/` and `.age`.
     pub name: String,
     /// The parts of the name, if it has the usual format.
     pub parts: Option<SlotName>,
     pub size: u64,
-    /// When it was written, by the store's clock.
+    /// When the slot was written, by the store's clock.
     pub modified: Option<Timestamp>,
 }
 
@@ -50,15 +51,15 @@ pub struct SlotInfo {
 pub struct NewSlot<'a> {
     pub role: Role,
     pub label: &'a str,
-    /// The host that it signs as, or `*` for any.
+    /// The host that the slot signs as, or `*` for any.
     pub host: &'a str,
-    /// The group whose keys rely on the packs of each other.
+    /// Keys in the same group rely on each other's packs.
     pub group: Option<&'a str>,
     pub created: Timestamp,
 }
 
-/// Lists all slots of a store, sorted by name, without reading them. Those that only a replica still has,
-/// after they were removed, are left out.
+/// Lists all slots of a store, sorted by name, without reading them. Omits removed slots that linger on a
+/// replica.
 pub fn list_slots(client: &Client) -> Result<Vec<SlotInfo>, SlotError> {
     let mut objects = client.list(PREFIX).map_err(|source| SlotError::List { source: Box::new(source) })?;
     let removed = removal::remains(client, objects.iter().map(|meta| meta.key.as_str()));
@@ -71,13 +72,13 @@ pub fn list_slots(client: &Client) -> Result<Vec<SlotInfo>, SlotError> {
     Ok(slots.collect())
 }
 
-/// The name of the slot at `key`, if it is one.
+/// The slot name in `key`; `None` if `key` is not a slot.
 pub fn slot_name(key: &str) -> Option<&str> {
     key.strip_prefix(PREFIX)?.strip_suffix(SUFFIX)
 }
 
-/// Whether `key`, of which only the spare copy is in `listed`, belongs to a slot that was removed. The last
-/// slot of a restorer cannot be removed: if none is left, it was lost.
+/// Whether `key`, which has only its spare copy in `listed`, belongs to a deliberately removed slot. The last
+/// restorer slot cannot be removed, so if no restorer slot is left, the slot is assumed lost instead.
 pub fn is_removed(key: &str, listed: &HashSet<&str>) -> bool {
     let slot = key.strip_prefix(PREFIX).and_then(|name| name.rsplit_once('.')).map(|(slot, _)| slot);
     let is_gone = slot.is_some_and(|slot| !listed.contains(&*format!("{PREFIX}{slot}{SUFFIX}")));
@@ -93,7 +94,7 @@ pub fn slot_kind(client: &Client, name: &str) -> Result<Option<String>, SlotErro
     Ok(recipient_kind(&sealed))
 }
 
-/// Finds the only slot that matches `text`: its name, its label, or the digits at its end.
+/// Finds the unique slot whose name, label or trailing digits match `text`.
 pub fn find_slot(client: &Client, text: &str) -> Result<SlotInfo, SlotError> {
     let slots = list_slots(client)?;
     if let Some(slot) = slots.iter().find(|slot| slot.name == text) {
@@ -127,7 +128,7 @@ pub fn create_slot(
     write_slot(client, &contents, recipient, prompts)
 }
 
-/// Encrypts the keyring's own slot for another recipient, then deletes the slot `old`. Any role may.
+/// Re-encrypts the keyring's own slot for `recipient`, then deletes the slot `old`. Open to any role.
 pub fn change_recipient(
     client: &Client,
     keyring: &Keyring,
@@ -144,7 +145,7 @@ pub fn change_recipient(
     Ok(name)
 }
 
-/// Fails if a slot in `names` does not exist, or if no restorer's would be left to read the repository.
+/// Fails if a slot in `names` does not exist, or if removing them would leave no restorer slot.
 pub fn check_removable(client: &Client, keyring: &Keyring, names: &[String]) -> Result<(), SlotError> {
     keyring.need(Role::Restorer, "removing a key slot")?;
     let slots = list_slots(client)?;
@@ -152,7 +153,7 @@ pub fn check_removable(client: &Client, keyring: &Keyring, names: &[String]) -> 
         return Err(SlotError::NoSuchSlot { name: name.clone(), location: client.location() });
     }
     let mut restorers = slots.iter().filter(|slot| slot.parts.as_ref().is_some_and(SlotName::is_restorer));
-    // A slot with an unusual name may contain anything, so it never counts as another restorer's.
+    // A slot with an unparsable name may contain anything, so it is never counted as a restorer slot.
     match (restorers.any(|slot| !names.contains(&slot.name)), names.last()) {
         (false, Some(last)) => Err(SlotError::LastRestorer { slot: last.clone() }),
         _ => Ok(()),
@@ -186,7 +187,7 @@ fn write_slot(
     prompts: &Arc<dyn Prompts>,
 ) -> Result<SlotName, SlotError> {
     let name = SlotName::fresh(contents.role, &contents.label);
-    // Stored first, so that a slot always has one.
+    // Store the certificate first, so that no slot exists without one.
     store_certificate(client, &name.to_string(), &contents.certificate)?;
     let sealed = recipient
         .seal_slot(&contents.encode(), prompts)

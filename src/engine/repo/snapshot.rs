@@ -1,4 +1,4 @@
-//! Snapshots: the records of backups. Creating one is the only way to commit.
+//! Snapshots: the records of backups. A backup commits only by creating its snapshot.
 
 use std::cell::Cell;
 use std::collections::HashSet;
@@ -27,7 +27,7 @@ use crate::store::key::Key;
 use crate::store::refetch::{Unread, get_verified};
 use crate::sys::parallel;
 
-/// Snapshots read at the same time, because each takes a round trip to the store.
+/// Minimum number of concurrent snapshot reads: each costs a round trip to the store.
 const READERS: usize = 16;
 pub const SCHEMA: &str = "lifeboat.snapshot/1";
 pub const SIGN_CONTEXT: &str = "snapshot";
@@ -35,23 +35,23 @@ pub const SIGN_CONTEXT: &str = "snapshot";
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Snapshot {
     pub schema: String,
-    /// Its id, which is also its session's.
+    /// Equal to the id of the session that made the snapshot.
     pub id: SnapshotId,
     pub host: String,
-    /// Its number among the host's snapshots; grows along the chain.
+    /// The per-host sequence number, which increases along the chain.
     pub sequence: u64,
     /// Hash of the host's previous snapshot object; `None` for the first.
     pub previous: Option<ObjectHash>,
     /// When the backup began.
     pub time: Timestamp,
-    /// When it was committed.
+    /// When the snapshot was committed.
     pub finished: Timestamp,
     /// The configured job's name, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<String>,
     /// The sources as absolute paths, or the name of a stream; invalid UTF-8 is replaced.
     pub sources: Vec<String>,
-    /// Sources, and disks mounted below them, that could not be reached, in the same format.
+    /// Unreachable sources and unreachable disks mounted below them, formatted like `sources`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub missing: Vec<String>,
     /// The user's tags, sorted.
@@ -83,30 +83,31 @@ pub struct Snapshot {
     /// For a rewritten snapshot: the one that it replaces.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaces: Option<SnapshotId>,
-    /// True if it was made from a snapshot of a revoked author: its signer does not vouch for the contents.
+    /// True if derived from a snapshot by a revoked key. The signer then does not vouch for the contents.
     #[serde(default, rename = "untrusted", skip_serializing_if = "std::ops::Not::not")]
     pub is_untrusted: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine: Option<Machine>,
-    /// A short name of the machine, if several have its host name at once. It is no field of the record.
+    /// The machine's short name, if several machines share its host name. Not part of the record.
     #[serde(skip)]
     pub twin: Option<String>,
-    /// The key that signed the record; `None` until it is stored. Not part of the record.
+    /// The key that signed the record; set when decoding. Not part of the record.
     #[serde(skip)]
     pub signer: Option<Certificate>,
 }
 
 impl Snapshot {
-    /// When its machine began to count, in Unix seconds, and the number under which it made the snapshot.
-    /// Numbers with the same beginning give the order, whatever the clock said.
+    /// Returns `(since, number)`: when the machine started numbering, in Unix seconds, and this snapshot's
+    /// number. Among snapshots with the same `since`, the number gives the true order regardless of the
+    /// clock.
     pub fn number(&self) -> Option<(i64, u64)> {
         let (machine, is_original) =
             (self.machine.as_ref()?, self.origin.is_none() && self.replaces.is_none());
         Some((machine.since.seconds, machine.sequence.or(is_original.then_some(self.sequence))?))
     }
 
-    /// The snapshot of which this one in `repository` is a copy; itself if it is none. One whose contents
-    /// were rewritten counts as a new original.
+    /// The original of this snapshot, which is stored in `repository`. A snapshot is its own original if it
+    /// is not a copy, or if its contents were rewritten.
     pub fn original(&self, repository: RepositoryId) -> Origin {
         let own = Origin { repository, snapshot: self.id };
         self.origin.filter(|_| self.replaces.is_none()).unwrap_or(own)
@@ -120,13 +121,13 @@ pub struct Origin {
     pub snapshot: SnapshotId,
 }
 
-/// The chunk list of the root tree, in the format of trees.
+/// The root tree's chunk list, encoded as in a tree entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RootChunks {
-    /// The chunks, unless there are so many that they are in a separate list.
+    /// The chunk ids, if there are few enough to store inline.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chunks: Option<Vec<String>>,
-    /// The chunks of that list.
+    /// Otherwise, the ids of the meta chunks that hold the list.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub chunk_list: Option<Vec<String>>,
 }
@@ -175,9 +176,9 @@ pub struct Statistics {
 
 #[derive(Debug)]
 pub struct Listed {
-    /// Its id, from the object's name.
+    /// Taken from the object's key.
     pub id: SnapshotId,
-    /// Its host, from the object's name.
+    /// Taken from the object's key.
     pub host: String,
     pub hash: ObjectHash,
     pub snapshot: Result<Snapshot, SnapshotError>,
@@ -198,13 +199,13 @@ pub enum SnapshotError {
     NotFound { spec: String },
     #[error("there is no snapshot {spec}: {there}")]
     NoneFits { spec: String, there: String },
-    /// All snapshots are younger than the requested time.
+    /// All snapshots are newer than the requested time.
     #[error("no snapshot is that old; the oldest is {oldest}")]
     TooOld { oldest: String },
-    /// Files of this machine would be replaced by those of another.
+    /// This machine's files would be overwritten from another host's snapshot.
     #[error("{spec} is {host}'s, and this is {own}: write {full}")]
     Foreign { spec: String, host: String, own: String, full: String },
-    /// A snapshot was named by an invalid time.
+    /// The time in a snapshot name is invalid.
     #[error("there is no snapshot {spec}: {why}")]
     Time { spec: String, why: String },
     #[error("{spec:?} matches {count} snapshots; give more digits of the id")]
@@ -243,10 +244,11 @@ impl SnapshotError {
     }
 }
 
-/// The id of a snapshot of `host`: random bytes, then four that belong to the host.
+/// The id of a snapshot of `host`: 12 random bytes, then 4 bytes of the host name's hash.
 ///
-/// Decisions and ledgers refer to snapshots by id alone. If a thief of another host's key could store
-/// something under the id of one of this host's snapshots, forgetting one would forget both.
+/// Ids are tied to hosts because decisions and ledgers refer to snapshots by id alone. Otherwise an attacker
+/// with another host's key could reuse the id of one of this host's snapshots, and forgetting either would
+/// forget both.
 pub fn id_of(host: &str, random: [u8; 12]) -> SnapshotId {
     let mut id = [0; 16];
     id[..12].copy_from_slice(&random);
@@ -264,8 +266,8 @@ pub fn parse_key(key: &str) -> Option<(&str, SnapshotId)> {
     Some((host, SnapshotId::parse(id)?))
 }
 
-/// The snapshots among the objects `metas`. If several hosts have the same id, only that of the host that the
-/// id belongs to counts. Older ids are completely random, and belong to no host.
+/// Picks the snapshots out of `metas`. If an id appears under several hosts, keeps only the host whose hash
+/// the id contains. Older ids are fully random and belong to no host.
 fn objects(metas: Vec<ObjectMeta>) -> Vec<(Key, String, SnapshotId)> {
     let named = |meta: ObjectMeta| {
         let (host, id) = parse_key(meta.key.as_str())?;
@@ -279,7 +281,7 @@ fn objects(metas: Vec<ObjectMeta>) -> Vec<(Key, String, SnapshotId)> {
     found
 }
 
-/// `name` for use in an object key: invalid characters become `_`.
+/// Sanitises a host name for use in an object key: invalid characters become `_`.
 pub fn host_for_key(name: &str) -> String {
     let clean = |c: char| if c.is_ascii_alphanumeric() || ".-_".contains(c) { c } else { '_' };
     let text: String = name.chars().take(limits::HOST_NAME_MAX_BYTES).map(clean).collect();
@@ -320,10 +322,10 @@ pub fn decode(
     Ok(snapshot)
 }
 
-/// Fetches and decodes a snapshot; also returns the hash of the last fetched bytes, zeros if none.
+/// Fetches and decodes a snapshot. Also returns the object's hash, or zeros if nothing was fetched.
 fn read_object(client: &Client, keyring: &Keyring, key: &Key, host: &str, id: &SnapshotId) -> ReadObject {
     let hash = Cell::new(ObjectHash([0; 32]));
-    // A key with too small a role is not damage.
+    // An insufficient role is not damage, so it must not trigger a refetch.
     let decode = |object: &Bytes| {
         hash.set(ObjectHash(*blake3::hash(object).as_bytes()));
         match decode(keyring, host, id, object) {
@@ -347,7 +349,7 @@ pub fn list(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotE
     Ok(list_with_revoked(client, keyring)?.0)
 }
 
-/// Like [`list`], with the hosts of snapshots that are invalid because their signing key had been removed.
+/// Like [`list`], but also returns the host of each snapshot that is void because its key was removed.
 pub fn list_with_revoked(
     client: &Client,
     keyring: &Keyring,

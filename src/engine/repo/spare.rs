@@ -1,10 +1,10 @@
-//! Spare copies of the small objects that everything else depends on: the config, key slots with what belongs
-//! to them, epoch records with their lists, and decisions.
+//! Spare copies of the small objects that everything else depends on: the config, key slots and their
+//! companion files, epoch records and their lists, and decisions.
 //!
-//! A single damaged byte in one of them could cost the whole repository, and they are a few kilobytes. A copy
-//! begins with a hash of the object's name and contents, so that anybody can tell which of the two is
-//! damaged, even without a key that opens it. It is written after the object and deleted before it: a copy
-//! that is alone means that the object was lost.
+//! These objects take only a few kilobytes, yet a single damaged byte could cost the whole repository. A
+//! spare begins with a hash of the object's name and contents, so no key is needed to tell which of the two
+//! is damaged. The spare is written after the object and deleted before it, so a lone spare means that the
+//! object was lost.
 
 use std::collections::BTreeSet;
 
@@ -20,12 +20,12 @@ use crate::store::refetch::{self, Unread};
 use crate::store::replicas::Vouching;
 
 const SUFFIX: &str = ".spare";
-/// The config's copy is below `keys/`, where the roles that write keys may write.
+/// The config's spare is below `keys/`, so that any role allowed to write keys can write it.
 const CONFIG_SPARE: &str = "keys/config.spare";
-/// The hash in hexadecimal and a line feed.
+/// Size of a spare's header: the hash in hexadecimal, plus a line feed.
 const HEAD_BYTES: usize = 65;
 
-/// Judges the copies of replicas by the spare copies.
+/// Lets a replicated store use spare copies to decide which replica's object is intact.
 pub const VOUCHING: Vouching = Vouching {
     spare_of: |key| has_spare(key.as_str()).then(|| spare_key(key).ok()).flatten(),
     confirms: |key, body, spares| match original_of(key.as_str()) {
@@ -34,7 +34,7 @@ pub const VOUCHING: Vouching = Vouching {
     },
 };
 
-/// The name of the copy of `key`.
+/// The key of the spare copy of `key`.
 pub fn spare_key(key: &Key) -> Result<Key, StoreError> {
     match key.as_str() {
         CONFIG_KEY => Key::new(CONFIG_SPARE),
@@ -42,7 +42,7 @@ pub fn spare_key(key: &Key) -> Result<Key, StoreError> {
     }
 }
 
-/// The name of the object whose copy is at `key`, if that is one.
+/// The key of the original object; `None` if `key` is not a spare copy.
 pub fn original_of(key: &str) -> Option<&str> {
     match key {
         CONFIG_SPARE => Some(CONFIG_KEY),
@@ -50,7 +50,7 @@ pub fn original_of(key: &str) -> Option<&str> {
     }
 }
 
-/// Whether objects of this name have a copy.
+/// Whether the object `key` should have a spare copy.
 pub fn has_spare(key: &str) -> bool {
     let folders = [slots::PREFIX, epoch::PREFIX, forget::PREFIX];
     key == CONFIG_KEY || !key.ends_with(SUFFIX) && folders.iter().any(|folder| key.starts_with(folder))
@@ -73,7 +73,7 @@ pub fn create(client: &Client, key: &Key, body: Bytes) -> Result<(), StoreError>
     create_beside(client, key, body, || ())
 }
 
-/// Creates an object first, and then its copy while `own` runs.
+/// Creates an object, then creates its spare copy in parallel with `own`.
 pub fn create_beside<T>(
     client: &Client,
     key: &Key,
@@ -82,17 +82,17 @@ pub fn create_beside<T>(
 ) -> Result<T, StoreError> {
     let (spare, at) = (encode(key, &body), spare_key(key)?);
     client.create(key, body)?;
-    // The object counts without it; `check` says where one is missing, and `repair` makes it.
+    // Ignore a failure: the object is valid without its spare, which `check` reports and `repair` creates.
     Ok(client.beside(|| client.create(&at, spare.clone()), own).1)
 }
 
-/// Creates an object and its copy at the same time, for a name that is used for these contents only.
+/// Creates an object and its spare copy concurrently. Only safe if the name determines the contents.
 pub fn create_both(client: &Client, key: &Key, body: Bytes) -> Result<(), StoreError> {
     let (spare, at) = (encode(key, &body), spare_key(key)?);
     client.beside(|| client.create(key, body.clone()), || client.create(&at, spare)).0
 }
 
-/// Writes an object and its copy, and overwrites existing ones.
+/// Writes an object and its spare copy, overwriting both if they exist.
 pub fn replace(client: &Client, key: &Key, body: Bytes) -> Result<(), StoreError> {
     client.put(&spare_key(key)?, encode(key, &body))?;
     client.put(key, body)
@@ -104,12 +104,12 @@ pub fn delete(client: &Client, key: &Key) -> Result<(), StoreError> {
     client.delete(key)
 }
 
-/// The object `key` as its copy has it, if that is intact.
+/// Reads the object `key` from its spare copy; `None` if the spare is unreadable or damaged.
 pub fn read(client: &Client, key: &Key, max_bytes: u64) -> Option<Bytes> {
     decode(key, &client.get_bounded(&spare_key(key).ok()?, max_bytes + HEAD_BYTES as u64).ok()?)
 }
 
-/// The contents of the object `key` in its copy `spare`, if that is intact.
+/// Extracts the object `key` from the bytes of its spare copy; `None` if they are damaged.
 pub fn decode(key: &Key, spare: &Bytes) -> Option<Bytes> {
     let (found, body) = spare.split_at_checked(HEAD_BYTES)?;
     (found == head(key, body)).then(|| spare.slice(HEAD_BYTES..))
@@ -129,7 +129,7 @@ pub fn get_verified<T, E>(
     read(client, key, max_bytes).and_then(|body| decode(&body).ok()).ok_or(error)
 }
 
-/// True if the object itself is missing or damaged, and not the whole store at fault.
+/// True if this one object is missing or damaged, as opposed to the whole store failing.
 fn is_of_object<E>(error: &Unread<E>) -> bool {
     match error {
         Unread::Damaged(_) => true,
@@ -140,15 +140,15 @@ fn is_of_object<E>(error: &Unread<E>) -> bool {
 /// The state of an object and its copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Pair {
-    /// They agree.
+    /// The object and its spare copy match.
     Sound,
-    /// The object has no copy that could tell whether it is intact.
+    /// The object has no spare copy to be verified against.
     Alone(Bytes),
     /// The object is intact and its copy is not.
     SpareDamaged(Bytes),
-    /// Only the copy is intact, with these contents.
+    /// The object is damaged; holds the contents from its intact spare copy.
     Damaged(Bytes),
-    /// The object is gone, and its copy has these contents.
+    /// The object is missing; holds the contents from its intact spare copy.
     Missing(Bytes),
     /// Neither is intact.
     Lost,
@@ -161,7 +161,7 @@ pub fn compare(client: &Client, key: &Key) -> Result<Pair, StoreError> {
         Ok(body) => Ok(Some(body)),
         Err(error) if error.is_not_found() => Ok(None),
         Err(error @ (StoreError::Denied { .. } | StoreError::Cold { .. })) => Err(error),
-        // Nothing of it can be used.
+        // Treat an unreadable object as present but empty.
         Err(error) if error.is_of_one_object() => Ok(Some(Bytes::new())),
         Err(error) => Err(error),
     };
@@ -174,7 +174,7 @@ pub fn compare(client: &Client, key: &Key) -> Result<Pair, StoreError> {
         (Some(_), Some(copy)) => Pair::Damaged(copy),
         (None, Some(copy)) => Pair::Missing(copy),
         (None, None) => Pair::Lost,
-        // Either half of the copy is enough to vouch for the object.
+        // Either part of a damaged spare, its hash or its body, is enough to confirm the object.
         (Some(body), None) if spare.starts_with(&head(key, &body)) => Pair::SpareDamaged(body),
         (Some(body), None) if !body.is_empty() && spare.get(HEAD_BYTES..) == Some(&body) => {
             Pair::SpareDamaged(body)
@@ -194,7 +194,7 @@ pub fn mend(client: &Client, key: &Key, pair: &Pair) -> Result<(), StoreError> {
     }
 }
 
-/// The objects among `listed` that have copies or should have one, including those with only the copy left.
+/// The objects in `listed` that should have a spare copy, including those whose spare alone remains.
 pub fn doubled<'a>(listed: impl Iterator<Item = &'a str>) -> BTreeSet<&'a str> {
     listed.filter_map(|key| original_of(key).or_else(|| has_spare(key).then_some(key))).collect()
 }

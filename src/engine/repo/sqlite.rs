@@ -1,9 +1,9 @@
-//! SQLite's logs: the files beside a database that may have its newest changes.
+//! SQLite's logs: the files next to a database that may hold its latest changes.
 
-/// Each with the end of its name, and how it begins (https://www.sqlite.org/fileformat2.html).
+/// The name suffix and magic bytes of each log (https://www.sqlite.org/fileformat2.html).
 pub const LOGS: [(&str, &[u8]); 2] =
     [("-journal", b"\xd9\xd5\x05\xf9\x20\xa1\x63\xd7"), ("-wal", b"\x37\x7f\x06")];
-/// Bytes of the header; a log without more has no changes.
+/// Size of a log's header. A log no longer than this holds no changes.
 pub const LOG_HEADER_BYTES: u64 = 32;
 
 /// The database to which a log with this path belongs.

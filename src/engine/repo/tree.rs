@@ -1,12 +1,12 @@
-//! Trees: the entries of one directory as lines of JSON, sorted by name, each complete in itself.
+//! Trees: the entries of one directory as self-contained JSON lines, sorted by name.
 //!
-//! The format is JSON, for a short Python script if nothing else is left. Names and link targets that are not
-//! UTF-8 are stored in a second field as base64, so every byte survives. The change time (ctime) and inode
-//! number change without the file, and would prevent deduplication of trees, so only the host's catalogue has
-//! them.
+//! The format is JSON so that, as a last resort, a short Python script can read it. Names and link targets
+//! that are not UTF-8 are stored in a second field as base64, so every byte survives. The change time (ctime)
+//! and inode number can change while the file stays the same, which would defeat deduplication of trees, so
+//! only the host's catalogue has them.
 //!
-//! If a directory was not backed up completely, the first line of its tree lists what is missing: `restore
-//! --delete` must spare what was excluded, and "done" must not hide what was unreadable.
+//! If a directory was not backed up completely, the first line of its tree lists what is missing, so that
+//! `restore --delete` spares excluded entries and a restore can report unreadable ones.
 
 mod left_out;
 
@@ -32,7 +32,7 @@ pub struct ChunkList {
 }
 
 impl ChunkList {
-    /// A 16-byte hash that identifies the list; with a `path`, also its location.
+    /// A 16-byte hash of the list and `path`. Pass an empty path to identify the list alone.
     pub fn key(&self, path: &[u8]) -> [u8; 16] {
         let mut hasher = blake3::Hasher::new();
         hasher.update(&[u8::from(self.indirect)]).update(&(self.ids.len() as u64).to_le_bytes());
@@ -65,14 +65,14 @@ pub struct Entry {
     pub size: u64,
     pub target: Option<Vec<u8>>,
     pub device: Option<(u32, u32)>,
-    /// Entries of one snapshot with equal groups and equal contents are names of one file. The group
-    /// consists of the file system's number, assigned by the snapshot, and the inode number.
+    /// The hard link group: a file system number assigned by the snapshot, and the inode number. Entries of
+    /// one snapshot with the same group and contents are hard links to one file.
     pub hardlink: Option<(u64, u64)>,
     /// Extended attributes, including ACLs and capabilities, sorted by name.
     pub xattrs: Vec<(Vec<u8>, Vec<u8>)>,
     /// Inode flags from `FS_IOC_GETFLAGS`, only those that can be restored; 0 if there are none.
     pub flags: u32,
-    /// Holes as offset and length in bytes: ascending, separate, within `size`, and not in the chunks.
+    /// Holes as (offset, length) in bytes: ascending, disjoint, within `size`, and omitted from the chunks.
     pub holes: Vec<(u64, u64)>,
     /// The contents of a regular file without its holes, or the tree of a directory.
     pub chunks: ChunkList,
@@ -166,14 +166,14 @@ fn is_zero_u32(value: &u32) -> bool {
 pub enum TreeError {
     #[error("line {line} of the tree is not an entry")]
     Syntax {
-        /// Counted from 1.
+        /// One-based.
         line: usize,
         source: serde_json::Error,
     },
     /// A value that no writer produces and no reader accepts.
     #[error("line {line} of the tree: {what}")]
     Value {
-        /// Counted from 1.
+        /// One-based.
         line: usize,
         what: &'static str,
     },
@@ -240,7 +240,7 @@ pub fn decode_directory(tree: &[u8]) -> Result<(Vec<Entry>, LeftOut), TreeError>
     Ok((entries, left_out))
 }
 
-/// True if `line` is an entry in the group `hardlink`: quotes in names are escaped, so none imitates it.
+/// True if `line` is in this hard link group. A file name cannot match, because its quotes are escaped.
 pub fn is_in_group(line: &[u8], (system, inode): (u64, u64)) -> bool {
     let field = format!("\"hardlink\":[{system},{inode}]");
     line.windows(field.len()).any(|part| part == field.as_bytes())

@@ -1,10 +1,10 @@
-//! Tells machines apart that have the same host name: cloned ones, or containers called `localhost`.
+//! Distinguishes machines that share a host name, such as clones or containers called `localhost`.
 //!
-//! Each snapshot records the id of its machine, and since when that machine has made snapshots. A reinstalled
-//! machine gets a new id, but must still find its old snapshots; at first nothing distinguishes it from a
-//! second machine. So machines count as different if they made snapshots during the same period, and also if
-//! one began after the other, until the earlier one has been silent for two weeks. Everything that sorts
-//! snapshots by host goes by this rule, so that what is forgotten, found and rescued is the same.
+//! Each snapshot records its machine's id and the time of that machine's first snapshot. A reinstalled
+//! machine gets a new id and at first looks like a second machine, but must still find its old snapshots. So
+//! machines that were active during the same period are always distinct, whereas a machine that started after
+//! another stopped is merged with it once the earlier one has been silent for two weeks. All code that groups
+//! snapshots by host uses this rule, so that retention, look-up and rescue agree.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs;
@@ -18,34 +18,33 @@ use crate::crypto::derive::random_bytes;
 use crate::repo::snapshot::Snapshot;
 use crate::sys::file::{atomic_write, create_private_dir};
 
-/// The file in the state directory that says which machine this is, where the system does not.
+/// The file in the state directory that holds the machine id if the system provides none.
 const ID_FILE: &str = "machine";
 /// The file with the time, in Unix seconds, of this machine's first snapshot in a repository.
 const SINCE_FILE: &str = "since";
-/// Fewest characters of a usable system id.
+/// Minimum length of a usable system id.
 const ID_MIN: usize = 8;
-/// Characters of an id that name a machine.
+/// Length of the id prefix used as a machine's short name.
 const NAME_CHARS: usize = 4;
-/// A machine is taken for replaced if others of its host name still make snapshots so long after its last
-/// one.
+/// A machine is considered replaced once its last snapshot trails its host's newest by this much.
 const REPLACED_AFTER_SECONDS: i64 = 14 * 24 * 3600;
-/// So many machines that made a single snapshot each are one, whose state does not last: a container's.
+/// This many single-snapshot machines are treated as one machine without lasting state: a container.
 const PASSING_MIN: usize = 3;
-/// Separates the system's id from the hardware's, which only root may read.
+/// Separates the system id from the hardware id, which only root can read.
 const HARDWARE: char = '.';
 
 /// The machine that made a snapshot.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Machine {
     pub id: String,
-    /// When it began to make snapshots.
+    /// When the machine made its first snapshot.
     pub since: Timestamp,
-    /// The number under which it made the snapshot. Unlike the snapshot's own, copies keep it.
+    /// The original sequence number. Unlike `Snapshot::sequence`, it is preserved in copies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<u64>,
 }
 
-/// The id of this machine; `None` where nothing is known.
+/// This machine's id, if it has one.
 pub fn own_id(state_dir: &Path) -> Option<String> {
     let read = |path: &Path| Some(fs::read_to_string(path).ok()?.trim().to_owned());
     if let Some(text) = read(&state_dir.join(ID_FILE)).filter(|text| !text.is_empty()) {
@@ -53,15 +52,15 @@ pub fn own_id(state_dir: &Path) -> Option<String> {
     }
     let read = |path| read(path).filter(|text| text.len() >= ID_MIN && text != "uninitialized");
     let system = short(&read(Path::new("/etc/machine-id"))?);
-    // Clones often share the system's id.
+    // Add the hardware id, because clones often share the system id.
     Some(match read(Path::new("/sys/class/dmi/id/product_uuid")) {
         Some(hardware) => format!("{system}{HARDWARE}{}", short(&hardware)),
         None => system,
     })
 }
 
-/// The record of this machine for a snapshot made at `now`. `repository_dir` remembers when the machine made
-/// its first one. `None` if the machine has no id and none can be saved.
+/// The record of this machine for a snapshot made at `now`. The time of its first snapshot is kept in
+/// `repository_dir`. `None` if the machine has no id and none can be saved.
 pub fn own(state_dir: &Path, repository_dir: &Path, now: Timestamp) -> Option<Machine> {
     let write = |dir: &Path, name: &str, text: &str| {
         create_private_dir(dir).and_then(|()| atomic_write(&dir.join(name), text.as_bytes()))
@@ -73,25 +72,25 @@ pub fn own(state_dir: &Path, repository_dir: &Path, now: Timestamp) -> Option<Ma
     let file = repository_dir.join(SINCE_FILE);
     let noted = fs::read_to_string(&file).ok().and_then(|text| text.parse().ok());
     let noted = noted.map(|seconds| Timestamp { seconds, nanos: 0 });
-    // Older versions noted it as the time of an empty file.
+    // Older versions stored this time as the mtime of an empty file.
     let noted = noted.or_else(|| Some(fs::metadata(&file).ok()?.modified().ok()?.into()));
-    // It stays the same even if the clock is set back: by it, one can tell whether numbers can be compared.
+    // Keep `since` even if the clock is set back: it determines which sequence numbers are comparable.
     let since = noted.unwrap_or(now);
     if noted.is_none() {
-        // If it cannot be remembered, the next snapshot tries again.
+        // If this write fails, the next snapshot tries again.
         let _ = write(repository_dir, SINCE_FILE, &since.seconds.to_string());
     }
     Some(Machine { id, since, sequence: None })
 }
 
-/// An id that does not reveal the text from which it was made.
+/// Hashes `text` into a short id that does not reveal it.
 fn short(text: &str) -> String {
     let hash = blake3::Hasher::new_derive_key("lifeboat v1 machine").update(text.as_bytes()).finalize();
     hex::encode(&hash.as_bytes()[..8])
 }
 
-/// True if two ids can belong to one machine. An id made without root rights lacks the hardware's part, which
-/// is then not compared.
+/// True if two ids can belong to one machine. An id generated without root privileges lacks the hardware
+/// part, which is then not compared.
 pub fn is_same(one: &str, other: &str) -> bool {
     let parts = |id: &str| {
         id.split_once(HARDWARE).map_or((id.to_owned(), None), |(system, hardware)| {
@@ -102,17 +101,17 @@ pub fn is_same(one: &str, other: &str) -> bool {
     one == other && hardware.zip(others).is_none_or(|(one, other)| one == other)
 }
 
-/// The time in which a machine made snapshots.
+/// The period during which a machine made snapshots.
 #[derive(Clone, Debug)]
 struct Span {
     machine: String,
     first: Timestamp,
     last: Timestamp,
-    /// It made no other snapshot before its last one.
+    /// True if the machine only ever made one snapshot.
     is_single: bool,
 }
 
-/// Sets `twin` in snapshots whose host name several machines use.
+/// Sets `twin` in each snapshot whose host name is shared by several machines.
 pub fn tell_apart<'a>(snapshots: impl Iterator<Item = &'a mut Snapshot>) {
     let mut hosts: BTreeMap<String, Vec<&mut Snapshot>> = BTreeMap::new();
     for snapshot in snapshots {
@@ -129,7 +128,7 @@ pub fn tell_apart<'a>(snapshots: impl Iterator<Item = &'a mut Snapshot>) {
 fn spans(snapshots: &[&mut Snapshot]) -> Vec<Span> {
     let mut spans: Vec<Span> = Vec::new();
     for snapshot in snapshots {
-        // Those without an id were made before there were any, and belong to nobody else.
+        // Skip snapshots that predate machine ids: they are no evidence of another machine.
         let Some(machine) = &snapshot.machine else { continue };
         match spans.iter_mut().find(|span| span.machine == machine.id) {
             Some(span) => {
@@ -148,10 +147,10 @@ fn spans(snapshots: &[&mut Snapshot]) -> Vec<Span> {
     spans
 }
 
-/// Machines that followed one another, and so count as one.
+/// A lineage: machines that replaced one another, and are treated as one.
 type Line<'a> = Vec<&'a Span>;
 
-/// The name of each machine's line, if there are several: the beginning of its first machine's id.
+/// Maps each machine id to its lineage's name, a prefix of the first id. Empty if there is one lineage.
 fn lines(spans: &[Span]) -> HashMap<String, String> {
     let newest = spans.iter().map(|span| span.last.seconds).max().unwrap_or(0);
     let is_passing = spans.iter().filter(|span| span.is_single).count() >= PASSING_MIN;

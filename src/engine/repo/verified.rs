@@ -1,10 +1,10 @@
-//! Lists of the packs that a restorer has read completely, with the times.
+//! Records which packs a restorer has read completely, and when.
 //!
-//! `check` starts with the packs that were read longest ago, even if several machines share the work. Backups
-//! do not use these lists: packs that a restorer has read return to the index (`maintain::check::vouch`).
+//! These lists let `check` start with the least recently read packs, even if several machines share the work.
+//! Backups do not use them: verified packs are republished in the index instead (`maintain::check::vouch`).
 //!
-//! A list is evidence with a random name, so that any number of checks can write at the same time; all lists
-//! together are valid, with the latest reading of each pack.
+//! Each list is an evidence record with a random name, so that any number of checks can write at the same
+//! time. Readers merge all lists, taking the latest time for each pack.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -23,13 +23,13 @@ use crate::store::client::Client;
 use crate::store::key::Key;
 
 const PLACE: [&str; 2] = ["checks", "verified"];
-/// Most packs in one list: about 11 MiB, which is below the limit of a record.
+/// Maximum packs per list: about 11 MiB, which is below the record size limit.
 const PACKS_MAX: usize = 1 << 19;
 
 /// All packs that restorers have verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct VerifiedPacks {
-    /// The latest time at which each was read completely and every chunk in it matched its id.
+    /// When each pack was last read completely and found intact.
     packs: HashMap<PackName, Timestamp>,
     lists: Vec<Key>,
 }
@@ -44,7 +44,7 @@ struct List {
 #[derive(Serialize, Deserialize)]
 struct Read {
     time: Timestamp,
-    /// Their names, 16 bytes each.
+    /// The concatenated 16-byte pack names, in base64.
     packs: String,
 }
 
@@ -59,7 +59,8 @@ impl VerifiedPacks {
                     verified.lists.push(key);
                 }
                 Err(error @ EvidenceError::Store { .. }) => return Err(error),
-                // Not a restorer's, damaged, or merged since. At worst, a pack is read again sooner.
+                // Skip lists that are damaged, merged away or not from a restorer. At worst, a pack is reread
+                // early.
                 _ => {}
             }
         }
@@ -71,7 +72,7 @@ impl VerifiedPacks {
         bytes.as_chunks::<16>().0.iter().for_each(|name| self.add(PackName(*name), read.time));
     }
 
-    /// Adds a reading, unless a later one is known.
+    /// Records that `pack` was verified at `time`, unless a later time is known.
     pub fn add(&mut self, pack: PackName, time: Timestamp) {
         let known = self.packs.entry(pack).or_insert(time);
         *known = time.max(*known);
@@ -99,7 +100,7 @@ impl VerifiedPacks {
         self.packs.retain(|pack, _| is_wanted(pack));
     }
 
-    /// Writes everything known as new lists.
+    /// Writes all entries as new lists.
     pub fn save(
         &self,
         client: &Client,
@@ -125,7 +126,7 @@ impl VerifiedPacks {
         Ok(())
     }
 
-    /// Replaces all lists read by a single one.
+    /// Consolidates the loaded lists: saves all entries again, then deletes the old lists.
     pub fn merge(
         &self,
         client: &Client,
@@ -134,7 +135,7 @@ impl VerifiedPacks {
         time: Timestamp,
     ) -> Result<(), EvidenceError> {
         self.save(client, keyring, host, time)?;
-        // Deleted only now that the new list has all their entries. One that cannot be deleted does no harm.
+        // Delete the old lists only after saving their entries. A list left behind does no harm.
         self.lists.iter().all(|key| client.delete(key).is_ok());
         Ok(())
     }

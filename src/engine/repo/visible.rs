@@ -1,9 +1,9 @@
 //! Decides which snapshots are visible to readers.
 //!
-//! A snapshot is *void* if a garbage collection invalidated its backup, which was then never acknowledged and
-//! may lack chunks, or if its signing key had been removed. It is *forgotten* if a maintainer decided so. All
-//! others are visible. A snapshot that a collection has passed by never becomes valid again, even if a copy
-//! of it appears.
+//! A snapshot is *void* if its signing key had been removed, or if a garbage collection overtook its backup,
+//! which was then never acknowledged and may lack chunks. It is *forgotten* if a maintainer decided so. All
+//! others are visible. A snapshot voided by a collection never becomes valid again, even if a copy of it
+//! reappears.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -22,12 +22,12 @@ pub struct Visibility {
     pub epoch: Epoch,
     /// Snapshots accepted before the last collection.
     pub ledger: HashSet<SnapshotId>,
-    /// People's decisions to forget, protect and bring back.
+    /// User decisions: forget, protect and undo.
     pub decisions: Decisions,
 }
 
 impl Visibility {
-    /// Reads these records. Call it before listing the snapshots.
+    /// Reads the epoch record, ledger and decisions. Call before listing the snapshots.
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, DecisionError> {
         let (decisions, collected) =
             client.beside(|| Decisions::read(client, keyring), || Self::read_collected(client, keyring));
@@ -51,8 +51,9 @@ impl Visibility {
         !self.is_void(&snapshot.id, snapshot.epoch) && !self.is_revoked(snapshot)
     }
 
-    /// True if `snapshot` is certain to stay valid when the current collection ends. It must have been stored
-    /// before these records were read. Backups that a collection has overtaken are not certain.
+    /// True if `snapshot` is certain to stay valid when the current collection ends, which is not so if the
+    /// collection has overtaken its backup. The snapshot must have been stored before these records were
+    /// read.
     pub fn is_decided(&self, snapshot: &Snapshot) -> bool {
         !self.epoch.has_overtaken(snapshot.epoch) || self.ledger.contains(&snapshot.id)
     }
@@ -64,7 +65,7 @@ impl Visibility {
         is_theirs && !self.ledger.contains(&snapshot.id)
     }
 
-    /// Whether `snapshot` is void only for its key, so that a person can still vouch for it.
+    /// Whether `snapshot` is void only because its key was revoked, so the user can still vouch for it.
     pub fn can_admit(&self, snapshot: &Snapshot) -> bool {
         self.is_revoked(snapshot) && snapshot.epoch >= self.epoch.settled
     }
@@ -88,16 +89,16 @@ pub fn tell_revoked(hosts: &[&str]) -> Option<String> {
 /// The result of bringing a forgotten snapshot back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Return {
-    /// It is back and complete.
+    /// The snapshot is visible again and complete.
     Back,
-    /// Too late: a garbage collection has continued without it.
+    /// A garbage collection has already discarded the snapshot.
     TooLate,
     /// A garbage collection is in progress, and the result is only known when it ends.
     Undecided,
 }
 
 impl Visibility {
-    /// Whether `snapshot` came back in time. Call it after the decision that brings it back was stored.
+    /// Whether `snapshot` was brought back in time. Call after storing the undo decision.
     pub fn judge_return(&self, snapshot: &Snapshot) -> Return {
         if !self.counts(snapshot) {
             Return::TooLate

@@ -1,8 +1,9 @@
 //! Makes read-only directories writable for the restore, and gives them their proper permissions afterwards.
 //!
-//! Links on the way are resolved once at the beginning, and their targets stay open. Directories of our own
-//! without write permission are opened up, and so are immutable ones if we are root. Requested directories
-//! lose excessive permissions at once. Flags that forbid changes are set after all other work.
+//! Symbolic links in ancestor paths are resolved once at the start, and their targets stay open. Read-only
+//! directories that we own are made writable, as are immutable ones if we are root. Requested directories
+//! immediately lose any permissions beyond the snapshot's. Immutable and append-only flags are set after all
+//! other work.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::PoisonError;
@@ -15,10 +16,10 @@ use crate::sys::meta::flags::FORBIDDING;
 use crate::sys::process;
 use crate::sys::target::{Target, TargetDir};
 
-/// Directories of the plan that are links at the target, opened.
+/// Open handles, by item, for planned directories that are symbolic links at the target.
 pub type Ways = HashMap<u32, TargetDir>;
 
-/// Follows the links on the way; also returns those that could not be followed.
+/// Opens the directories that are reached through symbolic links; also returns the failures.
 pub fn open_ways(target: &Target, items: &Items) -> (Ways, Vec<(u32, SysError)>) {
     let (mut ways, mut failed) = (Ways::new(), Vec::new());
     for number in (0..items.len()).filter(|number| items.get(*number).by_link) {
@@ -31,7 +32,7 @@ pub fn open_ways(target: &Target, items: &Items) -> (Ways, Vec<(u32, SysError)>)
 }
 
 impl Run<'_> {
-    /// Makes the directories writable in which something is to be changed.
+    /// Makes directories writable if their contents will change.
     pub fn open_up(&self) {
         let items = &self.plan.items;
         let root_refuses = self.target.root().handle().stat().is_ok_and(|stat| stat.refuses_work());
@@ -59,7 +60,8 @@ impl Run<'_> {
                 None => dirs.get(item.parent).and_then(|dir| dir.open_up(items.name(number), wanted)),
             };
             match opened {
-                // Requested directories get their own permissions at the end.
+                // Only ancestors need resetting: requested directories get the snapshot's permissions at the
+                // end.
                 Ok(opened) if item.is_way => {
                     self.opened.lock().unwrap_or_else(PoisonError::into_inner).push(opened);
                 }
@@ -69,7 +71,7 @@ impl Run<'_> {
         }
     }
 
-    /// Restores the original permissions of directories that were only on the way.
+    /// Restores the original permissions of directories that are only ancestors of the requested paths.
     pub fn close_again(&self) {
         let mut opened = std::mem::take(&mut *self.opened.lock().unwrap_or_else(PoisonError::into_inner));
         while let Some(dir) = opened.pop() {
@@ -82,7 +84,7 @@ impl Run<'_> {
     /// Makes files immutable or append-only again. Afterwards they can be neither renamed nor linked.
     pub fn lock_files(&self) {
         if !process::is_root() {
-            // Only root can, and the plan says so.
+            // Only root can set these flags; the plan has already reported that.
             return;
         }
         let items = &self.plan.items;

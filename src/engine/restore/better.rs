@@ -47,7 +47,7 @@ impl Run<'_> {
             if filled.contains(&wanted.offset) {
                 continue;
             }
-            // A chunk that is found nowhere stays wrong, and is reported when its file is written.
+            // A chunk that cannot be found stays zeroed, and is reported when its file is written.
             let Some(chunk) = self.source.chunk(&wanted.id) else { continue };
             block.get_mut(wanted.offset as usize..)?.get_mut(..chunk.len())?.copy_from_slice(&chunk);
             filled.insert(wanted.offset);

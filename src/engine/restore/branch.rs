@@ -19,15 +19,15 @@ use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
 use crate::sys::way;
 
-/// The directory at the target, if it exists.
+/// An existing directory at the target.
 struct There {
     stat: Stat,
-    /// If it is reached by a link, the directory that this leads to.
+    /// The link's destination, if the directory is reached through a symbolic link.
     landed: Option<DirHandle>,
 }
 
 impl There {
-    /// Notes the permissions that working in the directory requires.
+    /// Records in `planned` how the directory is reached and whether its permissions must change first.
     fn note_in(&self, planned: &mut Item, above: &Frame, entry: &Entry) {
         let There { stat, landed } = self;
         let is_wider = !planned.is_way && stat.mode12 & 0o777 & !entry.mode != 0;
@@ -111,8 +111,8 @@ impl Walk<'_> {
         Ok(Some(Frame { entries: entries.into_iter(), ..frame }))
     }
 
-    /// The backup's rules in a directory at the target, and the names of `entries` that the target cannot
-    /// distinguish from earlier ones.
+    /// Returns the backup's filter rules for this directory, and the names in `entries` that collide with
+    /// earlier ones on a case-insensitive target.
     fn inside(
         &mut self,
         above: &Frame,
@@ -120,15 +120,14 @@ impl Walk<'_> {
         there: Option<&Stat>,
         existing: Option<&Existing>,
     ) -> (Option<DirFilter>, HashSet<Vec<u8>>) {
-        // If it cannot be opened, that is reported for its entries.
+        // A failure to open the directory is reported later, for its entries.
         let dir = self.open(existing).ok().flatten();
         let rules =
             there.and_then(|there| self.rules_inside(above.rules.as_ref(), entries, there, dir.as_ref()));
         (rules, dir.map(|dir| cases::repeated(&dir, entries)).unwrap_or_default())
     }
 
-    /// Plans to replace an entry of another kind by the directory `item`; returns false if that entry must
-    /// stay.
+    /// Plans to replace a non-directory with the directory `item`; returns false if that is not allowed.
     fn take_place_of(&mut self, kind: FileKind, item: u32) -> bool {
         if self.found.items.get(item).is_way || self.options.overwrite == Overwrite::Never {
             self.refuse(item, "an entry that is not a directory is in the way");
@@ -204,8 +203,8 @@ impl Walk<'_> {
         }
     }
 
-    /// The boundary of a file system on which nothing is deleted. If the user named the directory, deleting
-    /// was requested there too.
+    /// The file system boundary, if any, that protects this directory from deletions. A directory that the
+    /// user named explicitly has none.
     fn boundary_of(&mut self, above: &Frame, stat: Option<&Stat>, scope: Scope) -> Option<usize> {
         if scope.asked && !above.scope.asked {
             return None;

@@ -1,12 +1,12 @@
-//! Targets that ignore case, such as memory cards, Windows shares and some disks of Macs: `File` and `file`
-//! of a snapshot are the same entry there, and the second would silently replace the first.
+//! Detects name collisions on case-insensitive targets, such as memory cards, Windows shares and some Mac
+//! disks, where a snapshot's `file` would silently replace its `File`.
 
 use std::collections::HashSet;
 
 use crate::repo::tree::Entry;
 use crate::sys::dir::DirHandle;
 
-/// The names of `entries` that `dir` cannot distinguish from earlier ones.
+/// The names in `entries` that collide with earlier ones because `dir` ignores case.
 pub fn repeated(dir: &DirHandle, entries: &[Entry]) -> HashSet<Vec<u8>> {
     let mut met = HashSet::with_capacity(entries.len());
     let mut is_repeated = |entry: &&Entry| !met.insert(String::from_utf8_lossy(&entry.name).to_lowercase());
@@ -17,13 +17,13 @@ pub fn repeated(dir: &DirHandle, entries: &[Entry]) -> HashSet<Vec<u8>> {
     repeated.into_iter().map(|entry| entry.name.clone()).collect()
 }
 
-/// True if the first existing name of `entries` is also found in another case.
+/// True if `dir` ignores case, tested by looking up an existing entry with its case flipped.
 fn ignores_case(dir: &DirHandle, entries: &[Entry]) -> bool {
     let has = |name: &[u8]| entries.binary_search_by(|entry| entry.name.as_slice().cmp(name)).is_ok();
     let answer = entries.iter().find_map(|entry| {
         let mut other = entry.name.clone();
         other.iter_mut().filter(|byte| byte.is_ascii_alphabetic()).for_each(|byte| *byte ^= 0x20);
-        // If the snapshot has the other name too, it may exist separately.
+        // Skip names whose flipped form is also in the snapshot: both may exist as separate entries.
         let stat = (!has(&other)).then(|| dir.stat_child(&entry.name).ok()).flatten()?;
         Some(dir.stat_child(&other).is_ok_and(|there| there.is_same_file(&stat)))
     });

@@ -1,8 +1,8 @@
 //! Cold storage: finds the packs of a plan that cannot be read yet, and waits for them.
 //!
 //! Warming up costs money and takes hours, so it is part of the plan and only starts on request. No local
-//! state is kept: the store knows what was requested, so an interrupted wait continues when the same command
-//! is given again, on this machine or another.
+//! state is kept: the store knows what was requested, so rerunning the command on any machine resumes an
+//! interrupted wait.
 
 use std::thread;
 use std::time::{Duration, Instant};
@@ -27,7 +27,7 @@ const POLL_MAX: Duration = Duration::from_secs(300);
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 pub struct ColdPack {
     pub pack: PackName,
-    /// Bytes of its object, which determine the price.
+    /// The object's size, which determines the price.
     pub bytes: u64,
     pub class: ArchiveClass,
     /// True if a readable copy was already requested.
@@ -38,14 +38,14 @@ pub struct ColdPack {
 pub struct ColdCounts {
     /// Packs that cannot be read yet.
     pub packs: u64,
-    /// Number of those already requested.
+    /// Packs for which warming up has already been requested.
     pub warming: u64,
     pub bytes: u64,
-    /// Longest wait for all of them at the fastest speed, in seconds; null if the store does not offer it.
+    /// Maximum wait for all packs at the fastest tier, in seconds; null if the store lacks that tier.
     pub expedited_seconds: Option<u64>,
-    /// Longest wait at the usual speed.
+    /// Maximum wait at the standard tier.
     pub standard_seconds: Option<u64>,
-    /// Longest wait at the cheapest speed.
+    /// Maximum wait at the cheapest tier.
     pub bulk_seconds: Option<u64>,
 }
 
@@ -65,7 +65,7 @@ impl ColdCounts {
         }
     }
 
-    /// Longest wait at that speed; `None` if the store does not offer it.
+    /// Maximum wait at `speed`; `None` if the store does not offer it.
     pub fn expected_wait(&self, speed: WarmUpSpeed) -> Option<Duration> {
         let seconds = match speed {
             WarmUpSpeed::Expedited => self.expedited_seconds,
@@ -76,7 +76,7 @@ impl ColdCounts {
     }
 }
 
-/// A command that warms up the packs of these names, instead of the store's own request.
+/// A user-supplied command that warms up the named packs, replacing the request to the store.
 pub type WarmUpCommand<'a> = dyn Fn(&[PackName]) -> Result<(), SourceError> + 'a;
 
 /// Options for warming up cold packs.
@@ -93,7 +93,7 @@ pub struct Warming<'a> {
     pub interrupt: &'a Interrupt,
 }
 
-/// Finds those of `packs` that cannot be read yet.
+/// Finds which of `packs` cannot be read yet.
 pub fn find(source: &dyn Source, packs: &[PackRef]) -> Result<Vec<ColdPack>, SourceError> {
     let warmth = source.warmth(packs)?;
     let cold = packs.iter().zip(warmth).filter_map(|(pack, warmth)| {
@@ -109,7 +109,7 @@ impl RestorePlan {
         &self.cold
     }
 
-    /// Fails if packs cannot be read yet, before anything is written.
+    /// Fails if any pack is still cold. Called before anything is written.
     pub(in crate::restore) fn need_warm(&self) -> Result<(), RestoreError> {
         if self.cold.is_empty() {
             return Ok(());
@@ -117,7 +117,7 @@ impl RestorePlan {
         Err(RestoreError::Cold { counts: ColdCounts::of(&self.cold) })
     }
 
-    /// Every pack that is read, each once.
+    /// The distinct packs that the plan reads.
     pub(in crate::restore) fn packs_read(&self) -> Vec<PackRef> {
         let spans = self.schedule.spans.chunk_by(|one, two| one.pack == two.pack);
         spans.map(|spans| self.packs[spans[0].pack as usize]).collect()
@@ -134,7 +134,7 @@ pub fn warm_up(
     warm(source, &read, &mut plan.cold, warming)
 }
 
-/// Warms up the packs in `cold`, a subset of `read`, and removes them from it once they can be read.
+/// Warms up the packs in `cold`, a subset of `read`. Each is removed from `cold` once it is readable.
 pub fn warm(
     source: &dyn Source,
     read: &[PackRef],
@@ -156,7 +156,7 @@ pub fn warm(
     warming.monitor.event(Event::Total { files: all.packs, bytes: all.bytes });
     loop {
         if warming.command.is_none() {
-            // Requested again if a copy expired before the last one was ready.
+            // Request every pending pack that is not warming, in case an earlier request has lapsed.
             let asked: Vec<PackRef> = of(read, cold.iter().filter(|pack| !pack.is_warming));
             source.warm_up(&asked, warming.how)?;
         }
@@ -179,7 +179,7 @@ fn of<'a>(read: &[PackRef], cold: impl Iterator<Item = &'a ColdPack>) -> Vec<Pac
 }
 
 fn rest(time: Duration, interrupt: &Interrupt) -> Result<(), RestoreError> {
-    // Elapsed time is compared, because the sum of a point in time and a very long wait could overflow.
+    // Compare elapsed time instead of computing a deadline, which could overflow for a very long wait.
     let began = Instant::now();
     loop {
         if interrupt.is_set() {

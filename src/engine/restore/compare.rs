@@ -1,8 +1,8 @@
-//! Updates existing files: keeps the parts that are already right, and fetches only the others.
+//! Updates existing files: keeps the parts that already match, and fetches only the rest.
 //!
-//! A chunk that is at its place is recognised by its hash. If contents have moved, the repository's chunker
-//! cuts the old file, and needed chunks are found wherever they are. A small file, or one whose chunks have
-//! moved, is written beside the old one and replaces it when complete; a large one is changed in place.
+//! A chunk at its expected offset is recognised by its hash. To find chunks that have moved, the old file is
+//! run through the repository's chunker. A small file, or one whose chunks have moved, is written to a
+//! temporary file that replaces it when complete; a large file is updated in place.
 
 use std::collections::{HashMap, HashSet};
 use std::fs::File;
@@ -26,7 +26,7 @@ use crate::sys::stat::Stat;
 use crate::sys::target::attributes::Attributes;
 use crate::sys::target::{TargetDir, content};
 
-/// Smaller files are rewritten beside the old one, which costs little and never leaves half a file.
+/// Smaller files are replaced via a temporary file, which is cheap and never leaves a partial update.
 const IN_PLACE_MIN_BYTES: u64 = 16 << 20;
 
 /// Marks the placements that must still be fetched; `None` means all.
@@ -76,7 +76,7 @@ impl Run<'_> {
         let (first, placements) = items.placements_of(number);
         let holes = items.holes(number);
         let Ok((old, stat)) = dir.handle().open_regular_child(name) else {
-            // It cannot be read, but it can still be replaced.
+            // An unreadable file can still be replaced.
             self.set_way(number, Way::Beside);
             return self.finish_if_whole(dir, number, &[]);
         };
@@ -91,7 +91,8 @@ impl Run<'_> {
             let wanted = self.wanted(number, false);
             let mut attributes = wanted.attributes();
             if attributes.are_of(&stat) {
-                // Setting them again would only change the change time, by which backups detect changes.
+                // Skip matching attributes: setting them would only bump the ctime, which backups use to
+                // detect changes.
                 attributes = Attributes {
                     xattrs: attributes.xattrs,
                     flags: attributes.flags,
@@ -129,8 +130,8 @@ impl Run<'_> {
         slots.insert(number, Arc::new(Mutex::new(slot)));
     }
 
-    /// Copies chunks found in the old file to their new places. If one has disappeared in the meantime, it is
-    /// fetched.
+    /// Copies chunks found in the old file to their new offsets. A chunk that has changed in the meantime is
+    /// fetched instead.
     fn take_over(
         &self,
         dir: &TargetDir,
@@ -207,7 +208,7 @@ pub fn has_holes(file: &File, stat: &Stat, wanted: &[Hole]) -> bool {
     found.is_ok_and(|found| found.into_iter().eq(wanted.iter().map(|hole| (hole.offset, hole.len))))
 }
 
-/// True if the file is a program that runs: the system lets nobody write to it, but it can be replaced.
+/// True if the file is a running executable, which cannot be written to but can be replaced.
 fn is_running(dir: &TargetDir, name: &[u8]) -> bool {
     let opened = dir.open_existing_for_update(name);
     opened.is_err_and(|error| error.io_kind() == io::ErrorKind::ExecutableFileBusy)
@@ -231,8 +232,8 @@ fn choose_way(
     let home = bytes(|place| *place == Place::Home);
     let has_others = stat.nlink > 1 && !item.keeps_links;
     if has_others || (stat.mode12 & 0o600 != 0o600 && !process::is_root()) {
-        // Another name of this file may be another file in the snapshot. A file that we may not write to can
-        // still be replaced.
+        // Replace the file: either it is not writable, or it has hard links that may be separate files in the
+        // snapshot.
         Way::Beside
     } else if is_whole || item.keeps_links || (item.size >= IN_PLACE_MIN_BYTES && home >= moved && home > 0) {
         Way::InPlace
@@ -259,7 +260,7 @@ impl Reader<'_> {
             && self.run.source.chunk_id(&self.buffer) == want.id
     }
 
-    /// Searches the whole old file for chunks that are not at their places.
+    /// Searches the whole old file for chunks that are not at their expected offsets.
     fn find_moved(&mut self, placements: &[Placement], found: &mut [Option<Place>]) {
         let pairs = placements.iter().zip(found.iter());
         let missing: HashSet<ChunkId> =

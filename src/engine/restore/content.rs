@@ -22,9 +22,9 @@ use crate::sys::target::{TargetDir, content};
 
 /// Shortest run of zeros that becomes a hole with `--sparse`.
 const ZERO_RUN_BYTES: usize = 64 << 10;
-/// Most files of several blocks kept open at once, if the process may open as many.
+/// Maximum multi-block files kept open at once, if the process's descriptor limit allows.
 const OPEN_FILES_MAX: usize = 192;
-/// Shortest file whose space is reserved in advance.
+/// Minimum file size for preallocation.
 const PREALLOCATE_MIN_BYTES: u64 = 4 << 20;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -170,7 +170,7 @@ impl<'r> Writer<'r> {
         self.block = block;
     }
 
-    /// Writes those pieces of a block that belong to one file; returns the number of bytes.
+    /// Writes one file's pieces of a block; returns the number of bytes written.
     fn write_group(&mut self, number: u32, group: &[u32], block: &[u8]) -> Result<u64, Trouble> {
         let run = self.run;
         let items = &run.plan.items;
@@ -233,8 +233,8 @@ impl<'r> Writer<'r> {
         Err(Trouble::Damage(format!("pack {pack} is damaged: chunk {} does not match its id", placement.id)))
     }
 
-    /// Counts down `count` placements of a file. After the last one the file is finished or given up;
-    /// returns true if it was finished.
+    /// Marks `count` placements of a file as handled. After the last placement, the file is finished or
+    /// abandoned; returns true if it was finished.
     fn release(&mut self, number: u32, count: usize) -> bool {
         let run = self.run;
         let left = run.remaining[number as usize].fetch_sub(count as u32, Ordering::AcqRel);
@@ -258,7 +258,7 @@ impl<'r> Writer<'r> {
         true
     }
 
-    /// Opens the file `number`, and creates it for its first block.
+    /// Opens the file `number`, creating it on first use.
     fn open(&mut self, number: u32) -> SysResult<Arc<File>> {
         let dir = self.dirs.get(self.run.plan.items.get(number).parent)?;
         self.run.open_slot(&dir, number)
@@ -299,7 +299,8 @@ impl Run<'_> {
                 dir.unlink(name)?;
             }
             let file = dir.create_file(name)?;
-            // From here on it is removed if it cannot be completed: it has its full length and no contents.
+            // Set before `prepare`, so that a failure cannot leave a full-length file without contents
+            // behind.
             slot.begun = true;
             self.prepare(&file, number).map_err(|error| SysError::new("reserve space for", path, error))?;
             file
@@ -343,8 +344,8 @@ impl Run<'_> {
         Ok(())
     }
 
-    /// Ensures that an incomplete file does not keep its name: a new file is removed, and an existing one
-    /// that is half changed is renamed.
+    /// Ensures that an incomplete file does not keep its name: a new file is removed, and a partly updated
+    /// file is renamed.
     pub fn give_up(&self, dir: &TargetDir, number: u32) {
         let items = &self.plan.items;
         let Some(slot) = self.slots.lock().unwrap_or_else(PoisonError::into_inner).remove(&number) else {
@@ -387,7 +388,7 @@ impl Run<'_> {
 
 /// Why a group of pieces was not written.
 enum Trouble {
-    /// The system refused.
+    /// A system call failed.
     System(SysError),
     Damage(String),
     /// The file had already failed.
@@ -428,13 +429,12 @@ fn pieces<'b>(
     };
     group.chunk_by(follows).map(move |run| {
         let (first, last) = (&placements[run[0] as usize], &placements[run[run.len() - 1] as usize]);
-        // Each piece lies within the block: that was verified with its id.
+        // In bounds: `check` has already sliced and verified each piece.
         (first.content_at, &block[first.offset as usize..(last.offset + last.len) as usize])
     })
 }
 
-/// Converts `len` bytes of contents from `content_at` to offsets and lengths in a file with these holes, in
-/// order.
+/// Maps `len` content bytes at `content_at` to (offset, length) ranges in the file, skipping `holes`.
 pub fn segments(holes: &[Hole], content_at: u64, len: u64) -> impl Iterator<Item = (u64, u64)> {
     let mut at = content_at;
     let end = content_at.saturating_add(len);

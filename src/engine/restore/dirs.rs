@@ -1,14 +1,14 @@
-//! The target's directories, as a worker uses them: the last few stay open.
+//! A per-worker cache of open directories at the target.
 //!
-//! A block holds files from the same area, so the next file's directory is usually among the last few. No
-//! links are followed here: directories behind links were opened before (`access`).
+//! A block holds neighbouring files, so the next file's directory is usually a recently used one. No symbolic
+//! links are followed here: `access` has already opened the directories behind links.
 
 use crate::restore::access::Ways;
 use crate::restore::items::{Items, ROOT};
 use crate::sys::error::SysResult;
 use crate::sys::target::{Target, TargetDir};
 
-/// Most directories that one worker keeps open.
+/// Maximum directories that one worker keeps open.
 const OPEN_MAX: usize = 24;
 
 /// One worker's open directories.
@@ -23,7 +23,7 @@ pub struct Dirs<'a> {
 }
 
 impl<'a> Dirs<'a> {
-    /// Starts empty, and never keeps more than `open_max` open.
+    /// An empty cache for up to `open_max` directories.
     pub fn new(target: &'a Target, items: &'a Items, ways: &'a Ways, open_max: usize) -> Self {
         let open_max = open_max.clamp(2, OPEN_MAX);
         Self { target, items, ways, open_max, open: Vec::with_capacity(open_max) }
@@ -59,7 +59,7 @@ impl<'a> Dirs<'a> {
         Ok(handle)
     }
 
-    /// Opens a directory from the target, or from the nearest parent that is behind a link.
+    /// Opens a directory, starting from its nearest ancestor behind a link, or else from the target's root.
     fn reach(&self, dir: u32) -> SysResult<TargetDir> {
         if self.ways.is_empty() {
             return self.target.dir(&self.items.names(dir));

@@ -1,8 +1,8 @@
-//! Files that look unchanged by size and modification time, but whose change time is later than the backup:
-//! something may have changed their contents and reset the modification time.
+//! Checks files whose size and mtime match the snapshot, but whose ctime is later than the backup: something
+//! may have changed their contents and reset the mtime.
 //!
-//! They are read during planning, so that the plan is correct, and files that are right are neither fetched
-//! nor warmed up.
+//! These files are read during planning, so that the plan is accurate and no data is fetched or warmed up for
+//! files that already match.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -19,16 +19,16 @@ use crate::sys::error::show_path;
 use crate::sys::parallel;
 use crate::sys::stat::Stat;
 
-/// A file to be read.
+/// A file whose contents must be compared with the snapshot.
 pub(super) struct Doubt {
     item: u32,
-    /// The directory that contains it.
+    /// The file's parent directory.
     dir: DirHandle,
 }
 
 impl Walk<'_> {
-    /// True if `entry`, which looks like `stat`, was changed in any way since the backup began. If the
-    /// snapshot's own copy is incomplete, it cannot be compared.
+    /// True if a file that seems to match `entry` has been touched since the backup began. False if the
+    /// snapshot's copy is incomplete, because it cannot be compared.
     pub(super) fn is_doubtful(&self, entry: &Entry, stat: &Stat) -> bool {
         entry.kind == EntryKind::File
             && entry.size > 0
@@ -38,13 +38,13 @@ impl Walk<'_> {
             && !self.past.is_some_and(|past| past.is_done(&self.path, stat.size, stat.mtime))
     }
 
-    /// Plans to read the file `item` in `dir`, whose contents were already placed.
+    /// Queues the file `item` in `dir` for comparison. Its placements must already be planned.
     pub(super) fn doubt(&mut self, item: u32, dir: DirHandle) -> Result<(), RestoreError> {
         self.doubts.push(Doubt { item, dir });
         if self.doubts.len() >= self.open_depth_max { self.settle_doubts() } else { Ok(()) }
     }
 
-    /// Reads the doubtful files; those that differ are updated.
+    /// Compares the queued files, and plans an update for those that differ.
     pub(super) fn settle_doubts(&mut self) -> Result<(), RestoreError> {
         let doubts = std::mem::take(&mut self.doubts);
         let differs: Vec<AtomicBool> = doubts.iter().map(|_| AtomicBool::new(true)).collect();

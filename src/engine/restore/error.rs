@@ -1,4 +1,4 @@
-//! Errors that end a restore. Problems with single files are listed in its summary instead: see `summary`.
+//! Errors that abort a restore. Problems with individual files go in the `summary` instead.
 
 use crate::base::error_kind::ErrorKind;
 use crate::filter::FilterError;

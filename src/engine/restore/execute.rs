@@ -1,9 +1,9 @@
 //! Executes a plan: the order of the steps, and the state they share.
 //!
-//! Directories that refuse work are opened up first. Then come deletions, directories, everything without
-//! contents, the comparison of what is there, contents, hard links, reading back, and flags that forbid
-//! changes. The directories' metadata follows, deepest first, and last the times that the target may not
-//! hold.
+//! The steps, in order: make directories writable, delete strays, create directories, create entries without
+//! contents, compare existing files, write contents, create hard links, verify, set immutable and append-only
+//! flags, set directory metadata (deepest first), and check timestamps that the target may be unable to
+//! store.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -33,7 +33,7 @@ use crate::sys::parallel;
 use crate::sys::process;
 use crate::sys::target::{OpenedUp, Target};
 
-/// Most warnings kept; all are counted.
+/// Maximum warnings kept; the rest are only counted.
 const WARNINGS_MAX: usize = 1000;
 
 #[derive(Debug, Default)]
@@ -42,7 +42,7 @@ pub struct Counters {
     pub dirs: AtomicU64,
     /// Links and special files created.
     pub others: AtomicU64,
-    /// Entries that were already right.
+    /// Entries that already matched the snapshot.
     pub unchanged: AtomicU64,
     pub deleted: AtomicU64,
     pub(super) written: AtomicU64,
@@ -69,7 +69,7 @@ pub struct Run<'a> {
     pub ids: Arc<[Ids]>,
     /// Resolves owners that are not in the plan.
     pub resolver: Resolver,
-    /// User and group that new files get; `None` if some directories pass on their group.
+    /// The default user and group of new files; `None` if files may inherit a directory's group.
     pub own: Option<(u32, u32)>,
     pub workers: usize,
     /// The journal, which lists the finished files.
@@ -80,13 +80,13 @@ pub struct Run<'a> {
     pub remaining: Vec<AtomicU32>,
     pub counters: Counters,
     pub target: Target,
-    /// Directories behind links.
+    /// Directories reached through symbolic links.
     pub ways: Ways,
-    /// Most files that this process may have open.
+    /// This process's limit on open files.
     pub open_files_max: usize,
-    /// Directories on the way that were made writable.
+    /// Ancestor directories that were temporarily made writable.
     pub opened: Mutex<Vec<OpenedUp>>,
-    /// Existing files that were compared and are right: they need not be read back.
+    /// Marks existing files that were compared and already match, so they need no verification.
     pub right: Vec<AtomicBool>,
     /// Entries that lack some of their metadata.
     pub incomplete: Mutex<Reasons>,
@@ -145,7 +145,7 @@ impl<'a> Run<'a> {
     ) -> Result<Self, RestoreError> {
         let open_files_max = process::raise_open_files_limit();
         let target = Target::create(&options.target).map_err(RestoreError::Target)?;
-        // A target that was just made may have its group from a directory that the plan has not seen.
+        // A newly created target may inherit its group from a parent that the plan has not seen.
         let top = target.root().handle().stat().map_err(RestoreError::Target)?;
         let has_own_group = top.mode12 & 0o2000 == 0 && top.gid == process::own_ids().1;
         let own = (has_own_group && !plan.inherits_group).then(process::own_ids);
@@ -242,7 +242,7 @@ impl<'a> Run<'a> {
         Dirs::new(&self.target, &self.plan.items, &self.ways, self.open_files_max / (8 * self.workers))
     }
 
-    /// True if all work must end.
+    /// True if all work must stop.
     pub fn stopped(&self) -> bool {
         if self.halted.load(Ordering::Relaxed) {
             return true;
@@ -254,14 +254,14 @@ impl<'a> Run<'a> {
         false
     }
 
-    /// Ends all work; the first reason is reported.
+    /// Stops all work. Only the first error is reported.
     pub fn stop(&self, error: RestoreError) {
         let mut why = self.why_halted.lock().unwrap_or_else(PoisonError::into_inner);
         why.get_or_insert(error);
         self.halted.store(true, Ordering::Relaxed);
     }
 
-    /// The reason for ending, if there is one.
+    /// Returns the error that stopped the restore, if any.
     pub fn check_stopped(&self) -> Result<(), RestoreError> {
         if !self.stopped() {
             return Ok(());
@@ -270,7 +270,7 @@ impl<'a> Run<'a> {
         Err(why.take().unwrap_or(RestoreError::Interrupted))
     }
 
-    /// Gives up an entry because the system refused; a full disk ends the whole restore.
+    /// Marks an entry as failed after a system error; a full disk aborts the whole restore.
     pub fn fail(&self, number: u32, error: &SysError) {
         if matches!(error.io_kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
             let source = io::Error::from(error.io_kind());
@@ -279,30 +279,29 @@ impl<'a> Run<'a> {
         self.fail_text(number, chain(error), false);
     }
 
-    /// Gives up an entry; `damage` is true if the repository is at fault. The first reason counts.
+    /// Marks an entry as failed, keeping the first reason. `damage` is true if the repository is at fault.
     pub fn fail_text(&self, number: u32, why: String, damage: bool) {
         self.failed[number as usize].store(true, Ordering::Release);
         let mut failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
         failures.entry(number).or_insert((why, damage));
     }
 
-    /// True if the entry was given up.
     pub fn has_failed(&self, number: u32) -> bool {
         self.failed[number as usize].load(Ordering::Acquire)
     }
 
-    /// True if the entry was given up because of damage.
+    /// True if the entry failed because the repository is damaged.
     pub fn is_damage(&self, number: u32) -> bool {
         let failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
         failures.get(&number).is_some_and(|(_, damage)| *damage)
     }
 
-    /// Adds a warning about a problem that loses no contents.
+    /// Adds a warning about an error that does not affect file contents.
     pub fn warn(&self, error: &SysError) {
         self.note(chain(error));
     }
 
-    /// Adds a warning in words.
+    /// Adds a free-text warning.
     pub fn note(&self, text: String) {
         self.monitor.event(Event::Warning(&text));
         let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
@@ -316,7 +315,7 @@ impl<'a> Run<'a> {
         errors.iter().for_each(|error| self.warn(error));
     }
 
-    /// True if the entry existed before.
+    /// True if the plan updates an existing entry.
     pub fn updates(&self, number: u32) -> bool {
         self.plan.items.get(number).action == Action::Update
     }
@@ -333,7 +332,7 @@ impl<'a> Run<'a> {
         self.note_done(number);
     }
 
-    /// Counts a file that should have been updated but was already right.
+    /// Counts a file that was planned for update but already matched.
     pub fn found_right(&self, number: u32) {
         self.right[number as usize].store(true, Ordering::Relaxed);
         self.counters.unchanged.fetch_add(1, Ordering::Relaxed);

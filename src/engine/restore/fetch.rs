@@ -1,5 +1,5 @@
-//! Fetches and writes the contents. With a distant store, fetching and writing have separate threads, so
-//! that the next data is on its way while the last is written.
+//! Fetches and writes file contents. With a remote store, fetching and writing run on separate threads, so
+//! that they overlap.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
@@ -45,7 +45,7 @@ pub fn write_all(run: &Run<'_>, schedule: &Schedule) -> Result<(), RestoreError>
             let take = take.clone();
             scope.spawn(move || write(run, schedule, &take));
         }
-        // Each side ends when the other has ended.
+        // Drop our channel ends, so that fetchers and writers each notice when the other side exits.
         drop((give, take));
     });
     run.check_stopped()

@@ -1,4 +1,4 @@
-//! Metadata: selects what an entry gets, and sets it with as few system calls as possible.
+//! Decides which metadata each entry gets, and sets it with as few system calls as possible.
 
 use std::borrow::Cow;
 
@@ -10,7 +10,7 @@ use crate::sys::meta::acl::mode_without_acl;
 use crate::sys::meta::flags::FORBIDDING;
 use crate::sys::target::attributes::Attributes;
 
-/// File capabilities, which an untrusted snapshot does not get back.
+/// The xattr for file capabilities, which is not restored from an untrusted snapshot.
 const CAPABILITY: &[u8] = b"security.capability";
 
 type Pairs<'a> = Cow<'a, [(Vec<u8>, Vec<u8>)]>;
@@ -28,7 +28,7 @@ impl Wanted<'_> {
 }
 
 impl<'a> Run<'a> {
-    /// The metadata to set on entry `number`; for a new one, only what differs from the defaults.
+    /// The metadata to set on entry `number`. For a new entry, only what differs from the defaults.
     pub fn wanted(&self, number: u32, is_new: bool) -> Wanted<'a> {
         let plan = self.plan;
         let item = plan.items.get(number);
@@ -41,7 +41,7 @@ impl<'a> Run<'a> {
             mode = mode_without_acl(mode, pairs.unwrap_or_default());
         }
         let keeps_mode = is_new && item.kind == EntryKind::File && mode == 0o600;
-        // An immutable file could not be renamed to its final name: see `lock_files`.
+        // Leave these flags to `lock_files`: an immutable file could not be renamed to its final name.
         let late = if item.kind == EntryKind::File { FORBIDDING } else { 0 };
         let flags = extra.map_or(0, |extra| extra.flags & !late);
         let has_flags = matches!(item.kind, EntryKind::File | EntryKind::Dir) && (!is_new || flags != 0);
@@ -67,7 +67,7 @@ impl<'a> Run<'a> {
     fn wanted_xattrs(&self, number: u32, is_new: bool) -> Option<Pairs<'a>> {
         let plan = self.plan;
         let item = plan.items.get(number);
-        // An existing directory may pass on an ACL to new files.
+        // New files may inherit an ACL from an existing directory.
         let inherits = item.parent == ROOT || plan.items.get(item.parent).action != Action::Create;
         let nothing = Some(Cow::Borrowed(&[][..])).filter(|_| item.kind != EntryKind::Symlink);
         if !self.options.xattrs {

@@ -1,7 +1,8 @@
 //! Finds databases in use among the files that a restore would replace or delete.
 //!
-//! A database server does not notice that its files were replaced. It goes on with those that nobody sees any
-//! more, or mixes both, and everything is lost when it stops. Other open files, such as logs, do no harm.
+//! A database server does not notice that its files were replaced. It keeps using the unlinked files, or
+//! mixes old and new, and everything is lost when it stops. Replacing other open files, such as logs, does no
+//! harm.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ffi::OsStr;
@@ -17,32 +18,32 @@ use crate::sys::holders::{Holder, Identity, data_elsewhere, holders, identity, s
 
 /// Servers whose working directory contains their data, and nothing else.
 const SERVERS: [&str; 4] = ["postgres", "postmaster", "mysqld", "mariadbd"];
-/// Servers that write a few files to their working directory, which may be any.
+/// Servers that write a few dump files to their working directory, which may hold unrelated files.
 const DUMPING: [&str; 2] = ["redis-server", "valkey-server"];
 const DUMPS: [&str; 2] = [".rdb", ".aof"];
-/// Parts of the names of a server's files that people may change while it runs.
+/// Name fragments of files that are safe to change while the server runs.
 const HARMLESS: [&str; 7] = [".log", ".err", ".conf", ".cnf", ".pem", ".crt", ".key"];
-/// How every SQLite file begins.
+/// Magic bytes of a SQLite database.
 const SQLITE: &[u8] = b"SQLite format 3\0";
-/// How every dump of Redis begins.
+/// Magic bytes of a Redis dump.
 const REDIS: &[u8] = b"REDIS";
-/// Ends of the names of files that belong to a SQLite file.
+/// Suffixes of a SQLite database's companion files.
 const BESIDE_SQLITE: [&str; 3] = ["-wal", "-shm", "-journal"];
 
 /// A database that a program is using.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InUse {
-    /// Its file or directory below the target, starting with `/`; empty if the target lies inside.
+    /// The database's path below the target, starting with `/`; empty if the target is inside the database.
     pub below: String,
-    /// The paths below the target that must be left alone: this one, and those of files that belong to it.
+    /// The paths that must be left alone: `below` and its companion files.
     pub paths: Vec<String>,
-    /// The program, its process and the database, for people.
+    /// A human-readable description of the program, its process and the database.
     pub what: String,
-    /// The next step for people, after which the file can be restored.
+    /// The action that the user must take before the file can be restored.
     pub next: String,
 }
 
-/// The databases in use of which `plan` would replace or delete files, or to which it would add some.
+/// The databases in use in which `plan` would replace, delete or add files.
 pub fn databases(plan: &RestorePlan) -> Vec<InUse> {
     let holders = holders();
     let mut search = Search::new(&plan.target, &holders);
@@ -51,7 +52,7 @@ pub fn databases(plan: &RestorePlan) -> Vec<InUse> {
     for path in plan.added() {
         search.look_for_server(&path);
     }
-    // The log of a program that runs is no leftover, though the file beside it may be unchanged.
+    // A log used by a running program is not a leftover, even if its database file is unchanged.
     let mut left = old_logs::find(plan);
     left.iter().flat_map(|one| &one.paths).for_each(|path| search.look(path.as_bytes()));
     let tell = |(below, holder): (Vec<u8>, &Holder)| {
@@ -79,11 +80,11 @@ pub fn databases(plan: &RestorePlan) -> Vec<InUse> {
 
 struct Search<'a> {
     target: &'a Path,
-    /// Every open file, with one of its users; a server comes first.
+    /// Maps each open file to a process that holds it, preferring a server.
     open: HashMap<Identity, &'a Holder>,
-    /// The directories of servers' data.
+    /// The servers' data directories.
     homes: HashMap<Identity, &'a Holder>,
-    /// The server's directory that contains each directory seen so far.
+    /// Cached results of `server_of`, by directory.
     known: HashMap<Vec<u8>, Option<(Vec<u8>, &'a Holder)>>,
     found: BTreeMap<Vec<u8>, &'a Holder>,
 }
@@ -100,7 +101,7 @@ impl<'a> Search<'a> {
                 }
             }
             let home = holder.directory.filter(|home| is_server && Some(*home) != top);
-            // All processes of one server have the same.
+            // All processes of a server share one data directory, so handle it only once.
             if let Some(home) = home.filter(|home| !homes.contains_key(home)) {
                 homes.insert(home, holder);
                 if is_in(&SERVERS, holder) {
@@ -118,7 +119,7 @@ impl<'a> Search<'a> {
         self.target.join(OsStr::from_bytes(below.strip_prefix(b"/").unwrap_or(below)))
     }
 
-    /// Looks at a file that is replaced or deleted, or at everything in a directory.
+    /// Checks a path that will be replaced or deleted, recursing into directories.
     fn look(&mut self, path: &[u8]) {
         let real = self.real(path);
         if real.symlink_metadata().is_ok_and(|stat| stat.is_dir()) {
@@ -134,7 +135,7 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Looks whether the file, which may be missing, belongs to the data of a server.
+    /// Checks whether the file, which need not exist, is part of a server's data.
     fn look_for_server(&mut self, path: &[u8]) -> bool {
         if self.homes.is_empty() {
             return false;
@@ -153,7 +154,7 @@ impl<'a> Search<'a> {
         true
     }
 
-    /// The directory of a server's data that is `directory` or contains it.
+    /// The server data directory that is or contains `directory`, with its server.
     fn server_of(&mut self, directory: &[u8]) -> Option<(Vec<u8>, &'a Holder)> {
         if let Some(known) = self.known.get(directory) {
             return known.clone();
@@ -171,7 +172,7 @@ impl<'a> Search<'a> {
         found
     }
 
-    /// The database to which the file belongs, if it is open: a server's file elsewhere, or a SQLite file.
+    /// The open database that `path` belongs to: a SQLite file, or a server file outside its data directory.
     fn open_database(&self, path: &[u8]) -> Option<(Vec<u8>, &'a Holder)> {
         let user = |path: &[u8]| identity(self.real(path)).and_then(|id| self.open.get(&id).copied());
         let own = user(path);
@@ -185,7 +186,7 @@ impl<'a> Search<'a> {
     }
 }
 
-/// Whether the file is a database of SQLite or Redis.
+/// Whether the file is a SQLite database or a Redis dump.
 pub fn is_database(file: &Path) -> bool {
     begins_with(file, SQLITE) || begins_with(file, REDIS)
 }

@@ -1,6 +1,6 @@
-//! Entries that are restored incompletely: the backup could not read all of them, or the target does not
-//! accept all of their metadata. They are counted, and the first ones are listed by name. A restore with any
-//! of them is partial.
+//! Tracks entries that are restored incompletely, because the backup could not read them fully or the target
+//! rejects some of their metadata. All are counted, and the first thousand are listed by name. Any such entry
+//! makes the restore partial.
 
 use std::collections::BTreeMap;
 use std::sync::PoisonError;
@@ -14,15 +14,13 @@ use crate::restore::summary::Failure;
 use crate::restore::walk::{Frame, Walk};
 use crate::sys::error::{SysError, show_path};
 
-/// Most entries listed by name; all are counted.
+/// Maximum entries listed by name; the rest are only counted.
 const NAMED_MAX: usize = 1000;
 
-/// Incomplete entries: their number, and the first thousand by name.
+/// Incomplete entries: the total count, and the first thousand by name.
 #[derive(Clone, Debug, Default)]
 pub struct Incomplete {
-    /// The first thousand.
     pub named: Vec<Failure>,
-    /// Their number.
     pub count: u64,
 }
 
@@ -40,7 +38,7 @@ impl Incomplete {
     }
 }
 
-/// The reasons by entry; empty for those that are only counted.
+/// Why each entry is incomplete; the reason is empty for entries beyond `NAMED_MAX`.
 pub type Reasons = BTreeMap<u32, String>;
 
 fn shown(path: &[u8]) -> String {
@@ -61,8 +59,7 @@ impl Walk<'_> {
         }
     }
 
-    /// Records the entries of the directory of `frame` that the backup should have included but could not
-    /// read, if they were requested now.
+    /// Records requested entries in the directory of `frame` that the backup could not read.
     pub(super) fn note_unread(&mut self, frame: &Frame, entries: &[Entry], left_out: &LeftOut) {
         if !frame.scope.asked {
             return;
@@ -74,7 +71,7 @@ impl Walk<'_> {
             }
             self.path.push(b'/');
             self.path.extend_from_slice(name);
-            // The snapshot does not say whether it was a directory.
+            // Match the entry as a file: the snapshot does not say whether it was a directory.
             let is_selected = frame.selected && frame.item != ROOT;
             if self.patterns.verdict(&self.path, false, is_selected) == Verdict::Selected {
                 let why = "the snapshot does not have it: the backup could not read it".to_owned();

@@ -1,8 +1,8 @@
 //! The entries of a plan, stored compactly: a million files fit in a few hundred megabytes.
 //!
-//! Names share one arena, equal owners and attribute lists are stored once, and rare facts (holes, link
-//! targets, reasons) are kept separately. The chunks of a file are *placements*: which bytes of which block
-//! go where.
+//! Names share one arena, equal owners and attribute lists are stored once, and uncommon metadata (holes,
+//! link targets, reasons) is kept separately. The chunks of a file are *placements*: which bytes of which
+//! block go where.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use crate::base::time::Timestamp;
 use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::error::RestoreError;
 
-/// Most entries in a plan. A larger tree refers to itself repeatedly, and was made to exhaust memory.
+/// Maximum entries in a plan. Guards against trees crafted to exhaust memory by repeating subtrees.
 pub const ITEMS_MAX: usize = 1 << 27;
-/// Most placements in a plan.
+/// Maximum placements in a plan.
 pub const PLACEMENTS_MAX: usize = 1 << 30;
 /// The parent of entries directly in the target.
 pub const ROOT: u32 = u32::MAX;
@@ -25,18 +25,18 @@ const NONE: u32 = u32::MAX;
 pub enum Action {
     /// The entry does not exist and is created.
     Create,
-    /// It exists and is compared; differences are written.
+    /// The entry exists and is compared; differences are written.
     Update,
-    /// Its contents are right; only its metadata is set.
+    /// The contents already match; only the metadata is set.
     Metadata,
     Unchanged,
-    /// It exists, may differ, and is left alone as requested.
+    /// The entry exists and may differ, but is left alone as requested.
     Kept,
-    /// It is not in the snapshot and is removed.
+    /// The entry is not in the snapshot and is removed.
     Delete,
-    /// It is not restored, for a reason that the user can change.
+    /// The entry is not restored, for a reason that the user can fix.
     Refuse,
-    /// It cannot be restored because the repository is damaged.
+    /// The entry cannot be restored because the repository is damaged.
     Lost,
 }
 
@@ -45,9 +45,9 @@ pub struct Item {
     name_at: u64,
     pub size: u64,
     pub mtime: Timestamp,
-    /// The directory that contains it; [`ROOT`] for the target itself.
+    /// The parent directory; [`ROOT`] for entries directly in the target.
     pub parent: u32,
-    /// Index of its first placement.
+    /// Index of the item's first placement.
     pub chunks_at: u32,
     pub chunk_count: u32,
     owner: u32,
@@ -56,19 +56,19 @@ pub struct Item {
     pub mode: u16,
     pub kind: EntryKind,
     pub action: Action,
-    /// True if all its placements are in one block.
+    /// True if all the item's placements are in one block.
     pub one_block: bool,
-    /// True if an entry of another kind has its name at the target and must be removed first.
+    /// True if the target has an entry of another kind under this name, which must be removed first.
     pub replaces: bool,
-    /// True for a directory above the requested ones: it is created if missing, and otherwise left alone.
+    /// True for an ancestor of the requested paths: created if missing, otherwise left alone.
     pub is_way: bool,
     /// True if the directory is reached by a link at the target.
     pub by_link: bool,
     /// True if the directory's permissions must be changed before work in it begins.
     pub needs_opening: bool,
-    /// True if the file is changed in place, which affects all its names at the target.
+    /// True if the file is updated in place, which affects all its hard links at the target.
     pub keeps_links: bool,
-    /// Whether the directory at the target may be on another file system than its parent.
+    /// Whether the directory at the target may be on a different file system from its parent.
     pub begins_file_system: bool,
 }
 
@@ -79,7 +79,7 @@ impl Item {
     }
 }
 
-/// Facts that few entries have, kept separately to keep the others small.
+/// Metadata that few entries have, stored separately to keep `Item` small.
 #[derive(Clone, Debug, Default)]
 pub struct Extra {
     pub target: Option<Vec<u8>>,
@@ -91,13 +91,13 @@ pub struct Extra {
     /// Holes, in ascending order.
     pub holes: Vec<Hole>,
     pub atime: Option<Timestamp>,
-    /// Why it is refused or lost.
+    /// Why the entry is refused or lost.
     pub reason: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Hole {
-    /// Bytes of contents before it.
+    /// Number of content bytes before this hole.
     pub content_at: u64,
     pub offset: u64,
     pub len: u64,
@@ -142,7 +142,7 @@ pub struct Items {
     placements: Vec<Placement>,
 }
 
-/// Names and values of extended attributes, shared by all entries with the same ones.
+/// Names and values of extended attributes. Entries with identical lists share one allocation.
 pub type XattrList = Arc<[(Vec<u8>, Vec<u8>)]>;
 
 impl Items {
@@ -169,7 +169,7 @@ impl Items {
         &self.names[at..at + usize::from(item.name_len)]
     }
 
-    /// The names from the target down to an entry.
+    /// The path components of an entry, relative to the target.
     pub fn names(&self, item: u32) -> Vec<&[u8]> {
         let mut names = Vec::new();
         let mut at = item;
@@ -191,7 +191,7 @@ impl Items {
         path
     }
 
-    /// The rare facts of an entry, if it has any.
+    /// An entry's uncommon metadata, if it has any.
     pub fn extra(&self, item: u32) -> Option<&Extra> {
         match self.get(item).extra {
             NONE => None,
@@ -199,7 +199,7 @@ impl Items {
         }
     }
 
-    /// The rare facts of an entry, created if necessary.
+    /// An entry's uncommon metadata, created if necessary.
     pub fn extra_mut(&mut self, item: u32) -> &mut Extra {
         let at = &mut self.list[item as usize].extra;
         if *at == NONE {
@@ -226,7 +226,7 @@ impl Items {
         self.extra(item).map_or(&[], |extra| &extra.holes)
     }
 
-    /// Bytes that are written for an entry: a file without its holes.
+    /// Bytes to write for an entry: its size minus its holes.
     pub fn content_bytes(&self, item: u32) -> u64 {
         let hole_bytes = self.holes(item).iter().map(|hole| hole.len).sum();
         self.get(item).size.saturating_sub(hole_bytes)
@@ -268,8 +268,7 @@ impl Items {
             chunk_count: 0,
             owner,
             extra: NONE,
-            // Names have at most NAME_MAX_BYTES, and permission bits are at most 0o7777: both were checked
-            // when decoding.
+            // The casts are safe: decoding limits names to `NAME_MAX_BYTES` and modes to 0o7777.
             name_len: entry.name.len() as u16,
             mode: entry.mode as u16,
             kind: entry.kind,

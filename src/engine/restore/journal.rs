@@ -23,7 +23,7 @@ use crate::sys::{file, process};
 const MARK: &str = "lifeboat restore journal 1";
 /// Largest journal that is read; a hundred million files fit.
 const MAX_BYTES: u64 = 8 << 30;
-/// Bytes collected before they are written.
+/// Bytes buffered before a write.
 const BUFFER_BYTES: usize = 32 << 10;
 
 /// The hash that represents a path in the journal.
@@ -36,8 +36,8 @@ pub fn path_hash(path: &[u8]) -> PathHash {
     hash
 }
 
-/// Path of this restore's journal. Restores with another selection or overwrite rule have their own: the
-/// journal lists files that existed before, and is only valid for the files that were looked at.
+/// Path of this restore's journal. Each selection and overwrite rule gets its own journal, because the list
+/// of pre-existing files only covers the files that were examined.
 pub fn path_of(options: &RestoreOptions, repository_id: &str, snapshot: SnapshotId) -> PathBuf {
     directory(options).join(format!("{}-{snapshot}.journal", place(options, repository_id)))
 }
@@ -46,8 +46,7 @@ fn directory(options: &RestoreOptions) -> PathBuf {
     options.state_dir.join("restores")
 }
 
-/// The snapshots, newest journal first, that interrupted restores with the same `options` have begun to write
-/// to the target, each with its journal.
+/// The snapshot and journal path of each interrupted restore with these `options`, newest first.
 pub fn begun(options: &RestoreOptions, repository_id: &str) -> Vec<(SnapshotId, PathBuf)> {
     if !fs::read_dir(&options.target).is_ok_and(|mut entries| entries.next().is_some()) {
         return Vec::new();
@@ -64,7 +63,7 @@ pub fn begun(options: &RestoreOptions, repository_id: &str) -> Vec<(SnapshotId, 
     all.into_iter().map(|(_, snapshot, path)| (snapshot, path)).collect()
 }
 
-/// The hash of everything but the snapshot.
+/// Hashes everything that identifies a restore, except the snapshot.
 fn place(options: &RestoreOptions, repository_id: &str) -> String {
     use std::os::unix::ffi::OsStrExt as _;
     let absolute = std::path::absolute(&options.target).unwrap_or_else(|_| options.target.clone());
@@ -97,7 +96,7 @@ pub struct Past {
     done: HashMap<PathHash, (u64, Timestamp)>,
     /// Files that existed before the restore and are to be kept.
     kept: HashSet<PathHash>,
-    /// True if part of it ran before the last restart.
+    /// True if part of the restore ran before the last reboot.
     pub rebooted: bool,
     /// True if the restore created the target itself, or found it empty.
     pub made_target: bool,
@@ -166,8 +165,8 @@ pub struct Journal {
 }
 
 impl Journal {
-    /// Opens the journal at `path`, and starts a new one unless `resumed` is set. `kept` lists files that
-    /// existed before and stay.
+    /// Opens the journal at `path`, starting afresh unless `resumed` is set. `kept` lists the pre-existing
+    /// files to keep.
     pub fn open(
         path: &Path,
         resumed: bool,
@@ -183,7 +182,7 @@ impl Journal {
             options.create(true).append(true).mode(0o600);
             options.open(path).map_err(|error| SysError::at("write", path, error))
         };
-        // The first line feed ends an incomplete line; the reader ignores both.
+        // When resuming, terminate any incomplete last line. The reader skips blank and malformed lines.
         let mut lines = if resumed { b"\n".to_vec() } else { format!("{MARK}\n").into_bytes() };
         let boot = process::boot_id().unwrap_or_else(|| "-".into());
         lines.extend_from_slice(format!("boot {boot}\n").as_bytes());
@@ -229,8 +228,7 @@ impl Journal {
         }
     }
 
-    /// Removes the journal after a successful restore. Also reports an earlier error that prevented keeping
-    /// it.
+    /// Removes the journal after a successful restore. Also reports any earlier failure to write it.
     pub fn remove(self) -> Result<(), RestoreError> {
         let removed = file::remove_if_present(&self.path);
         let state = self.state.into_inner().unwrap_or_else(PoisonError::into_inner);

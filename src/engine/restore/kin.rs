@@ -1,10 +1,9 @@
-//! Hard links outside of the restored part.
+//! Preserves hard links to names outside the restored part of a snapshot.
 //!
-//! A file to be updated is normally written beside the old one and renamed, which would separate it from its
-//! other names. If only a part of the snapshot is restored, the other names are looked up: if all names that
-//! the file has at the target belong to this file in the snapshot too, it is changed in place, for all of
-//! them. If the file has got another name since, that would change along with it, so the restored file is
-//! separated, and a warning names it.
+//! An updated file is normally written beside the old one and renamed, which breaks its hard links. A partial
+//! restore therefore looks up the file's other names. If every name it has at the target also belongs to it
+//! in the snapshot, the file is updated in place. If it has gained a name since the backup, that name must
+//! keep its contents, so the link is broken with a warning.
 
 use std::collections::{HashMap, HashSet};
 
@@ -37,7 +36,7 @@ impl Walk<'_> {
         let is_all = subpath.is_none() && sample.is_none() && !is_narrowed;
         let Some(root) = self.root.clone().filter(|_| !is_all && !shared.is_empty()) else { return };
         let wanted = shared.iter().map(|shared| shared.identity).collect();
-        // If a directory cannot be read, its names are missing, and their files count as different ones.
+        // Names in unreadable trees are missed, so they are treated as separate files.
         let names = self.names_of(&wanted);
         for Shared { item, identity, stat } in shared {
             let is_one = |path: &&Vec<u8>| look(&root, path).is_some_and(|there| there.is_same_file(&stat));
@@ -62,7 +61,7 @@ impl Walk<'_> {
         while let Some((path, list)) = open.pop() {
             let entries = self.source.tree(&list).unwrap_or_else(|_: SourceError| Vec::new());
             count += entries.len();
-            // As in the plan itself: a larger tree contains itself.
+            // The plan's own limit: a tree this large is assumed to contain a cycle.
             if count > ITEMS_MAX || self.interrupt.is_set() {
                 break;
             }

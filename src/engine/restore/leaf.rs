@@ -20,8 +20,8 @@ use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
 
 impl Walk<'_> {
-    /// Plans one entry that is not a directory. `there` is the existing entry with its name in `dir`, the
-    /// target's directory for `frame`. A link that `is_way` never replaces anything.
+    /// Plans one non-directory entry. `dir` is the target directory for `frame`, and `there` is the existing
+    /// entry of the same name. A link that only leads to a source (`is_way`) never replaces anything.
     pub(super) fn plan_leaf(
         &mut self,
         frame: &Frame,
@@ -30,7 +30,7 @@ impl Walk<'_> {
         there: Option<Stat>,
         is_way: bool,
     ) -> Result<(), RestoreError> {
-        // Then nothing is known about existing entries.
+        // If the directory is unreadable, nothing is known about its existing entries.
         let is_closed = matches!(frame.existing, Some(Existing::Closed));
         let action = match self.action(entry, dir, there.as_ref()) {
             _ if is_closed => Action::Update,
@@ -141,8 +141,8 @@ impl Walk<'_> {
         }
         let is_shared = entry.kind == EntryKind::File && entry.hardlink.is_none() && stat.nlink > 1;
         if is_shared && !self.has_metadata(entry, stat) {
-            // Separate files of the snapshot are hard links of each other here, so the mode of one cannot be
-            // changed alone.
+            // The file is hard-linked at the target but not in the snapshot. Changing its metadata would
+            // affect the other names, so recreate it.
             return Action::Create;
         }
         let same = match entry.kind {
@@ -163,7 +163,7 @@ impl Walk<'_> {
         }
     }
 
-    /// True if a file's contents are right by its size and modification time.
+    /// True if a file's contents are up to date, judging by size and modification time.
     fn is_right(&self, entry: &Entry, stat: &Stat) -> bool {
         if self.options.verify {
             return false;
@@ -176,8 +176,8 @@ impl Walk<'_> {
         fits && self.options.overwrite != Overwrite::Always && !rebooted
     }
 
-    /// True if ACLs, capabilities or other attributes of `entry` may have been removed since the backup, for
-    /// `stat` does not show them.
+    /// True if ACLs, capabilities or other attributes of `entry` may have been removed since the backup.
+    /// `stat` does not show them, so this relies on the ctime.
     fn may_lack_attributes(&self, entry: &Entry, stat: &Stat) -> bool {
         self.options.xattrs && !entry.xattrs.is_empty() && stat.ctime >= self.origin.time
     }
@@ -188,7 +188,7 @@ impl Walk<'_> {
         if !self.options.xattrs {
             mode = mode_without_acl(mode, &entry.xattrs);
         }
-        // Only root sets these flags, and only on files.
+        // The immutable and append-only flags are restored only by root, and only on files.
         let locks = entry.kind == EntryKind::File && process::is_root();
         let is_locked = entry.flags & flags::FORBIDDING != 0;
         (entry.kind == EntryKind::Symlink || mode == stat.mode12)
@@ -277,7 +277,7 @@ pub fn is_device(kind: EntryKind) -> bool {
     matches!(kind, EntryKind::CharDev | EntryKind::BlockDev)
 }
 
-/// True if restoring `entry` exactly could give power to the author of the snapshot.
+/// True if restoring `entry` exactly could grant privileges to the snapshot's author.
 fn has_powers(entry: &Entry) -> bool {
     entry.kind == EntryKind::File
         && (entry.mode & 0o6000 != 0 || entry.xattrs.iter().any(|(name, _)| name == b"security.capability"))

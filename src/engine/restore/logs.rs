@@ -1,7 +1,7 @@
-//! Keeps SQLite's logs with their files.
+//! Keeps SQLite logs together with their databases.
 //!
-//! The newest changes of a database may only be in the log beside it. So the log is restored with the file,
-//! and never beside another version of the file, which it would destroy.
+//! A database's newest changes may exist only in its log. The log is therefore restored with the database,
+//! and never beside another version of it, which the log would corrupt.
 
 use std::collections::HashMap;
 
@@ -40,7 +40,7 @@ impl Walk<'_> {
         (verdict != Verdict::Out).then_some((scope, verdict))
     }
 
-    /// The logs of the file `path` of the snapshot.
+    /// The snapshot's SQLite logs for the database at `path`.
     pub(super) fn logs_of(&self, path: &[u8]) -> Vec<Entry> {
         let find = |(end, _): &(&str, _)| self.find(&[path, end.as_bytes()].concat()).ok()?.entry;
         LOGS.iter().filter_map(find).filter(|entry| self.is_log(entry)).collect()
@@ -55,7 +55,7 @@ impl Walk<'_> {
         self.source.chunk(first).is_some_and(|chunk| is_log(name, &chunk))
     }
 
-    /// Leaves out logs whose files stay as they are at the target.
+    /// Skips the logs of databases that will not be restored.
     pub(super) fn part_logs(&mut self) {
         let items = &self.found.items;
         let mut logs: HashMap<(u32, &[u8]), u32> = HashMap::new();
@@ -94,7 +94,7 @@ impl Walk<'_> {
 }
 
 impl Run<'_> {
-    /// Removes the new logs of files that could not be updated.
+    /// Removes the restored logs of databases that could not be updated.
     pub(super) fn part_from_old_files(&self) {
         let (items, mut dirs) = (&self.plan.items, self.dirs());
         for (log, file) in &self.plan.logs {

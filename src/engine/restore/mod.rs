@@ -1,15 +1,14 @@
-//! Floor 6: restore: a plan that is pure data, and its execution.
+//! Floor 6: plans a restore as pure data, then executes the plan.
 //!
-//! `plan` walks the snapshot's trees and looks at the target, but changes nothing. `execute` fetches every
-//! block once, in the order of the packs, verifies every chunk once, and writes it to all its places. Data
-//! that is already right at the target is neither fetched nor written.
+//! `plan` walks the snapshot's trees and inspects the target, but changes nothing. `execute` fetches every
+//! block once, in pack order, verifies every chunk once, and writes it wherever it is needed. Data that is
+//! already correct at the target is neither fetched nor written.
 //!
 //! Nothing is ever written outside the target, whatever the repository contains: all writing goes through
 //! `sys::target`, one name in one open directory at a time. Links are followed above the requested paths and
 //! nowhere else (`sys::way` has the rule).
 //!
-//! The order of priorities, drills and their evidence belong to the engines above; printing belongs to
-//! `cli`.
+//! Prioritisation, drills and drill evidence belong to higher floors; printing belongs to `cli`.
 
 mod access;
 mod better;

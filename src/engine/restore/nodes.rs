@@ -35,7 +35,7 @@ impl Run<'_> {
             });
             match removed {
                 Ok(()) => drop(self.counters.deleted.fetch_add(1, Ordering::Relaxed)),
-                // Another file system is mounted in it, and stays.
+                // The directory contains a mount point, which is left in place.
                 Err(error) if error.io_kind() == io::ErrorKind::ResourceBusy => self.warn(&error),
                 Err(error) => {
                     let path = show_path(&deletion.path(&self.plan.items));
@@ -98,7 +98,7 @@ impl Run<'_> {
         Ok(dir)
     }
 
-    /// Removes `name`; a directory with contents only if deleting was requested.
+    /// Removes `name`. A non-empty directory is removed only with `--delete`.
     fn clear_way(&self, dir: &TargetDir, name: &[u8]) -> SysResult<()> {
         let Some(stat) = dir.look(name)? else { return Ok(()) };
         let remove = || match (stat.kind, self.options.delete) {
@@ -113,7 +113,7 @@ impl Run<'_> {
     }
 
     /// Creates links, pipes, sockets, devices and empty files, and sets the metadata of entries that are
-    /// otherwise right.
+    /// otherwise up to date.
     pub fn make_nodes(&self) {
         let items = &self.plan.items;
         let start = || self.dirs();
@@ -229,8 +229,8 @@ impl Run<'_> {
             linked => linked,
         };
         match linked {
-            // The names become separate files if they are now on two file systems, on one without hard links,
-            // or on one that allows fewer per file.
+            // Fall back to a copy if the names are now on different file systems, or the file system lacks
+            // hard links or allows too few per file.
             Err(error) if lacks_links(error.io_kind()) => {
                 self.copy_file(&dir, number, &from, first)?;
                 if error.io_kind() != io::ErrorKind::CrossesDevices {
@@ -260,8 +260,8 @@ impl Run<'_> {
     }
 }
 
-/// True if a hard link fails for a reason that does not affect a copy: two file systems, one without hard
-/// links, or too many links to one file.
+/// True if a copy may work where a hard link failed: the link crosses file systems, is unsupported, or
+/// exceeds the link limit.
 fn lacks_links(kind: io::ErrorKind) -> bool {
     use io::ErrorKind::{CrossesDevices, PermissionDenied, TooManyLinks, Unsupported};
     matches!(kind, CrossesDevices | PermissionDenied | TooManyLinks | Unsupported)

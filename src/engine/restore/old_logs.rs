@@ -1,7 +1,7 @@
-//! Finds logs that a program which died has left beside SQLite files, and that the snapshot does not have.
+//! Finds SQLite logs that a crashed program left at the target and that are not in the snapshot.
 //!
-//! SQLite applies such a log to the file beside it when that is opened next. Applied to a restored file, it
-//! mixes two states, or destroys the file.
+//! SQLite replays such a log the next time the database is opened. Replaying it onto a restored database
+//! mixes two states or corrupts the file.
 
 use std::collections::{BTreeMap, HashSet};
 use std::ffi::OsStr;
@@ -18,7 +18,7 @@ use crate::restore::plan::RestorePlan;
 use crate::sys::error::show_path;
 use crate::text::escape::shell;
 
-/// The files of `plan` with such a log.
+/// The databases in `plan` that have a leftover log at the target.
 pub fn find(plan: &RestorePlan) -> Vec<InUse> {
     if plan.makes_target {
         return Vec::new();
@@ -27,7 +27,7 @@ pub fn find(plan: &RestorePlan) -> Vec<InUse> {
     let of_kind = |is_dir: bool| {
         (0..items.len()).filter(move |number| (items.get(*number).kind == EntryKind::Dir) == is_dir)
     };
-    // The log, and the file to which it belongs.
+    // Maps each log's path to its database's path.
     let mut logs: BTreeMap<Vec<u8>, Vec<u8>> = BTreeMap::new();
     for directory in [Vec::new()].into_iter().chain(of_kind(true).map(|number| items.path(number))) {
         let real = plan.target.join(OsStr::from_bytes(directory.strip_prefix(b"/").unwrap_or_default()));

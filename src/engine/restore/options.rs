@@ -1,8 +1,8 @@
 //! Options of a restore.
 //!
-//! A store behind a network costs a round trip per request. A restore from one therefore fetches whole
-//! packs with few large requests, several at once, and accepts gaps that are never used; a memory budget
-//! limits all of them together.
+//! Each request to a remote store costs a round trip. A remote restore therefore makes a few large concurrent
+//! requests, up to a whole pack each, even if they include unneeded gaps. All requests share one memory
+//! budget.
 
 use std::path::PathBuf;
 
@@ -10,41 +10,40 @@ use serde::{Deserialize, Serialize};
 
 use crate::sys::parallel;
 
-/// Largest gap between two needed blocks that is fetched too, to save a request, on a local store.
+/// Largest gap between two needed blocks that is read through to save a request, on a local store.
 pub const LOCAL_GAP_BYTES: u64 = 64 << 10;
-/// Largest request, and most encrypted data that one worker holds, on a local store.
+/// Maximum request size on a local store, which also bounds the encrypted data held per worker.
 pub const SPAN_MAX_BYTES: u64 = 4 << 20;
-/// Largest such gap on a store behind a network: the data that a line of 80 MB/s carries in a round trip of
-/// 50 ms.
+/// Largest gap read through on a remote store: the data an 80 MB/s link carries in a 50 ms round trip.
 pub const REMOTE_GAP_BYTES: u64 = 4 << 20;
-/// Largest request to a store behind a network: a whole pack, if all threads together stay within
+/// Maximum request size on a remote store: a whole pack, if all threads together stay within
 /// [`REMOTE_BUDGET_BYTES`].
 pub const REMOTE_SPAN_MAX_BYTES: u64 = 40 << 20;
 /// Approximate limit for the data that all threads hold, encrypted and decrypted.
 const REMOTE_BUDGET_BYTES: u64 = 768 << 20;
 /// Memory for everything else in the process, including buffers kept for reuse.
 const REMOTE_REST_BYTES: u64 = 192 << 20;
-/// Fewest and most fetching threads: fewer would leave a distant store idle, more would take memory without
+/// Minimum and maximum fetching threads. Fewer would leave a remote store idle; more would use memory without
 /// being faster.
 const REMOTE_FETCHERS: (usize, usize) = (4, 8);
-/// Most writing threads on a distant store: more would take memory and only wait for data.
+/// Maximum writing threads for a remote store: more would use memory and only wait for data.
 const REMOTE_WORKERS_MAX: usize = 8;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Overwrite {
-    /// Keep them.
+    /// Keep existing files.
     Never,
-    /// Keep them if size and modification time are the same and they were not touched since the backup,
-    /// otherwise compare their contents and write the differences.
+    /// Keep files whose size and modification time match and that have not been touched since the backup.
+    /// Compare the others and write the differences.
     #[default]
     IfChanged,
-    /// Keep them if size and modification time are the same, otherwise write the differences.
+    /// Keep files whose size and modification time match; otherwise write the differences.
     ByTime,
-    /// Compare their contents, and write the differences.
+    /// Compare the contents of every existing file and write the differences.
     Always,
 }
 
-/// The reason, if any, to leave out everything that could give power to the snapshot's author: devices,
+/// The reason, if any, to omit everything that could grant privileges to the snapshot's author: devices,
 /// setuid and setgid bits, file capabilities.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Distrust {
@@ -65,7 +64,7 @@ impl Distrust {
 /// How owners in the snapshot map to owners on this machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OwnerMode {
-    /// By name if both sides know it, otherwise by number.
+    /// By name if the snapshot records one that exists here, otherwise by numeric id.
     #[default]
     ByName,
     Numeric,
@@ -76,7 +75,7 @@ pub enum OwnerMode {
 /// Who owns restored files.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct OwnerPolicy {
-    /// The rule for owners that are not in a table.
+    /// The rule for owners not listed in `users` or `groups`.
     pub mode: OwnerMode,
     /// Users: from a name or number in the snapshot to a name or number here.
     pub users: Vec<(String, String)>,
@@ -96,12 +95,12 @@ pub struct Selection {
     pub include: Vec<String>,
     /// Skip entries that match one of these patterns in gitignore syntax.
     pub exclude: Vec<String>,
-    /// Restore only this share of the regular files; all if none.
+    /// Restore only this sample of the regular files; all if `None`.
     pub sample: Option<Sample>,
 }
 
-/// A share of files. A hash of the seed and the path decides about each file, so that a later comparison
-/// needs no list of them.
+/// A sample of files. Each file is selected by a hash of the seed and its path, so a later comparison needs
+/// no file list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Sample {
@@ -152,7 +151,7 @@ pub struct RestoreOptions {
     pub without_devices: bool,
     /// Restore extended attributes, which include ACLs.
     pub xattrs: bool,
-    /// Make holes of long runs of zeros, in addition to the holes that the snapshot records.
+    /// Turn long runs of zeros into holes, in addition to the holes that the snapshot records.
     pub sparse: bool,
     /// Continue an interrupted restore; otherwise its journal is discarded.
     pub resume: bool,
@@ -162,7 +161,7 @@ pub struct RestoreOptions {
     pub workers: usize,
     /// Separate fetching threads; 0 means that each writing thread fetches for itself.
     pub fetchers: usize,
-    /// Largest gap between two needed blocks that is fetched too, to save a request, in bytes.
+    /// Largest gap between two needed blocks that is read through to save a request, in bytes.
     pub gap_bytes: u64,
     /// Largest request, in bytes.
     pub span_max_bytes: u64,
@@ -192,7 +191,7 @@ impl RestoreOptions {
         }
     }
 
-    /// Adapts these options to a store behind a network: few and large requests, several at once.
+    /// Adapts these options to a remote store: a few large, concurrent requests.
     pub fn from_afar(self, memory_limit: Option<u64>) -> Self {
         let workers = parallel::workers(self.workers).min(REMOTE_WORKERS_MAX);
         let fetchers = workers.clamp(REMOTE_FETCHERS.0, REMOTE_FETCHERS.1);

@@ -16,8 +16,8 @@ use crate::sys::error::{SysResult, show_path};
 use crate::sys::mounts::{Mount, Mounts};
 
 impl Run<'_> {
-    /// Synchronises the file systems that the plan wrote to: the target's, those behind links on the way,
-    /// and those mounted below the target. Others are skipped, because a network file system may not answer.
+    /// Syncs the file systems that the plan wrote to: the target's, those reached through followed links, and
+    /// those mounted below the target. Others are skipped, because a network file system may hang.
     pub fn sync_file_systems(&self) -> SysResult<()> {
         self.target.root().sync_file_system()?;
         self.ways.values().try_for_each(|dir| dir.sync_file_system())?;

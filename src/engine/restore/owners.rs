@@ -9,8 +9,8 @@ use crate::restore::source::{Origin, Source};
 use crate::sys::meta::owners::Owners;
 use crate::sys::process;
 
-/// Resolves owners on this machine. Without root rights no owner is changed, and files belong to the current
-/// user.
+/// Resolves owners on this machine. Without root privileges no owner is changed, and files belong to the
+/// current user.
 #[derive(Debug)]
 pub struct Resolver {
     policy: OwnerPolicy,
@@ -22,7 +22,6 @@ pub struct Resolver {
 pub type Ids = (Option<u32>, Option<u32>);
 
 impl Resolver {
-    /// Creates a resolver of `policy` for this process.
     pub fn new(policy: &OwnerPolicy) -> Self {
         Self { policy: policy.clone(), names: Owners::new(), may_give: process::is_root() }
     }
@@ -35,13 +34,13 @@ impl Resolver {
     /// True if a file of `owner` with this mode may keep its setuid and setgid bits: it must not run as a
     /// different user than before.
     pub fn keeps(&self, owner: &Owner, mode12: u32) -> bool {
-        // Asked for each entry, so that nearly all must do without a system call.
+        // Called for every entry, so the common case must avoid a system call.
         self.gives()
             || ((mode12 & 0o4000 == 0 || process::own_ids().0 == owner.uid)
                 && (mode12 & 0o2000 == 0 || process::own_ids().1 == owner.gid))
     }
 
-    /// The user and group here for files of `owner`.
+    /// The local uid and gid for files of `owner`.
     pub fn resolve(&self, owner: &Owner) -> Ids {
         if !self.gives() {
             return (None, None);

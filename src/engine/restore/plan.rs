@@ -30,10 +30,10 @@ pub struct RestorePlan {
     pub(in crate::restore) blocks: Vec<BlockRef>,
     pub(in crate::restore) schedule: Schedule,
     pub(in crate::restore) deletions: Vec<Deletion>,
-    /// Logs of databases that are updated, each with its database.
+    /// Item numbers of (log, database) for each database being updated.
     pub(in crate::restore) logs: Vec<(u32, u32)>,
-    /// The directory that becomes the target, if the restore creates that. An existing one keeps its mode and
-    /// owner: it may be anybody's, such as /tmp.
+    /// The snapshot directory that becomes the target, if the restore creates the target. An existing target
+    /// keeps its mode and owner, because it may be shared, like /tmp.
     pub(in crate::restore) root: Option<Entry>,
     /// True if the restore creates the target.
     pub(in crate::restore) makes_target: bool,
@@ -53,7 +53,7 @@ pub struct RestorePlan {
 pub struct PackReads {
     pub pack: PackName,
     pub requests: u64,
-    /// Bytes of its plaintext.
+    /// Plaintext bytes read from the pack.
     pub bytes: u64,
 }
 
@@ -70,22 +70,22 @@ pub struct Counts {
     pub update: u64,
     /// Entries for which only metadata is set.
     pub metadata: u64,
-    /// Entries that are already right.
+    /// Entries that are already up to date.
     pub unchanged: u64,
     /// Entries left alone as requested.
     pub kept: u64,
     pub delete: u64,
-    /// Entries not restored, for reasons that the user can change.
+    /// Entries not restored, for reasons that the user can fix.
     pub refuse: u64,
     /// Entries lost because of damage.
     pub lost: u64,
     /// Total length of the files to be created or updated, without their holes.
     pub restore_bytes: u64,
-    /// Most bytes to fetch; for updated files, only the differences are fetched.
+    /// Upper bound on the bytes to fetch; for updated files, only the differences are fetched.
     pub fetch_bytes: u64,
-    /// Most ranged reads.
+    /// Upper bound on the number of ranged reads.
     pub requests: u64,
-    /// Most packs that are read.
+    /// Upper bound on the number of packs read.
     pub packs: u64,
 }
 
@@ -155,8 +155,8 @@ impl RestorePlan {
         &self.warnings
     }
 
-    /// True if the snapshot contains devices, setuid or setgid bits or file capabilities, which could give
-    /// power to its author.
+    /// True if the snapshot contains devices, setuid or setgid bits or file capabilities, which could grant
+    /// privileges to its author.
     pub fn grants_power(&self) -> bool {
         self.grants_power
     }
@@ -176,7 +176,7 @@ impl RestorePlan {
         &self.incomplete
     }
 
-    /// Most reads of each pack.
+    /// Upper bounds on the requests and bytes for each pack.
     pub fn pack_reads(&self) -> Vec<PackReads> {
         let spans = self.schedule.spans.chunk_by(|one, two| one.pack == two.pack);
         spans

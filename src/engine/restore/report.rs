@@ -31,8 +31,8 @@ impl Serialize for RestorePlan {
 }
 
 impl RestorePlan {
-    /// Calls `see` for every entry that is not already right, with its path, the planned action, and the
-    /// reason if it is not restored.
+    /// Calls `see` for every entry that is not up to date, with its path, the planned action, and the reason
+    /// if it is not restored.
     pub fn each(&self, mut see: impl FnMut(&[u8], Action, Option<&str>)) {
         for number in 0..self.items.len() {
             let action = self.items.get(number).action;
@@ -52,7 +52,7 @@ struct Line<'a> {
     /// The path below the target, if it is valid UTF-8.
     #[serde(skip_serializing_if = "Option::is_none")]
     path: Option<&'a str>,
-    /// Otherwise, the path in base64.
+    /// The path in base64, if it is not valid UTF-8.
     #[serde(skip_serializing_if = "Option::is_none")]
     path64: Option<String>,
     #[serde(rename = "type", skip_serializing_if = "Option::is_none")]

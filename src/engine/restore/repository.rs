@@ -29,7 +29,7 @@ impl From<ReadError> for SourceError {
     }
 }
 
-/// Caches the key of the chunk ids, which is derived only once.
+/// A repository as a restore source. Caches the chunk id key, so that it is derived only once.
 #[derive(Debug)]
 pub struct RepositorySource<'a> {
     repository: &'a IndexedRepository,

@@ -26,7 +26,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// The rules inside the directory that becomes the target and has these `entries` in the snapshot.
+    /// The rules inside the snapshot directory that becomes the target. `entries` are its contents.
     pub(super) fn rules_at_start(&mut self, entries: &[Entry], there: Option<&Stat>) -> Option<DirFilter> {
         let (above, there) = (self.above.clone(), there?);
         self.rules.as_ref()?;
@@ -40,8 +40,8 @@ impl Walk<'_> {
         self.rules_inside(rules.as_ref(), entries, there, root.as_ref())
     }
 
-    /// The rules inside the current directory, whose parent has the rules `above`; none outside of the
-    /// backup's sources.
+    /// The rules inside the current directory, given its parent's rules `above`; `None` outside the backup's
+    /// sources.
     pub(super) fn rules_inside(
         &mut self,
         above: Option<&DirFilter>,
@@ -56,7 +56,7 @@ impl Walk<'_> {
         let mut present = Vec::new();
         let opened = dir.and_then(|dir| dir.open_regular_child(IGNORE_FILE).ok());
         let read = opened.map(|(file, _)| file.take(IGNORE_FILE_MAX_BYTES + 1).read_to_end(&mut present));
-        // The next backup will report mistakes in it.
+        // Errors in the ignore file are left for the next backup to report.
         let added = read.is_some().then(|| rules.clone().with_ignore_file(&path, &present, &mut Vec::new()));
         Some(added.unwrap_or(rules))
     }
@@ -78,7 +78,7 @@ impl Walk<'_> {
         let Some(entry) = ignore_file.filter(|entry| entry.kind == EntryKind::File) else {
             return Some(rules);
         };
-        // Mistakes in the file were reported by the backup.
+        // The backup has already reported any errors in the ignore file.
         let mut known = Vec::new();
         match self.small_contents(entry) {
             Some(contents) => Some(rules.with_ignore_file(path, &contents, &mut known)),
@@ -103,7 +103,7 @@ impl Walk<'_> {
         Some(contents)
     }
 
-    /// The current path as it is in the snapshot; empty for its `/`.
+    /// The current path within the snapshot; empty for the snapshot's root.
     pub(super) fn full_path(&self) -> Vec<u8> {
         [&self.above[..], &self.path].concat()
     }

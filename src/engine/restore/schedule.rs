@@ -1,15 +1,15 @@
-//! The order of fetching: by pack and block, joined into few ranged reads. This module is pure computation.
+//! Orders fetches by pack and block, and coalesces them into a few ranged reads. Does no I/O.
 
 use crate::restore::items::Placement;
 
-/// A block as plans refer to it.
+/// A plan's reference to a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct BlockRef {
     pub pack: u32,
-    /// Offset of its frame in the pack's plaintext.
+    /// Offset of the block's frame in the pack's plaintext.
     pub offset: u32,
     pub frame_len: u32,
-    /// Bytes of its plaintext.
+    /// Uncompressed size in bytes.
     pub raw_len: u32,
 }
 
@@ -23,7 +23,7 @@ impl BlockRef {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Job {
     pub block: u32,
-    /// Its part of [`Schedule::order`].
+    /// This job's range in [`Schedule::order`].
     pub order: std::ops::Range<usize>,
 }
 
@@ -31,7 +31,7 @@ pub struct Job {
 pub struct Span {
     pub pack: u32,
     pub plain: std::ops::Range<u64>,
-    /// Its part of [`Schedule::jobs`].
+    /// This span's range in [`Schedule::jobs`].
     pub jobs: std::ops::Range<usize>,
 }
 

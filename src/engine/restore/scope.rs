@@ -17,13 +17,13 @@ use crate::sys::path::check_name;
 /// The relation of a directory to the request, and to the backup's sources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Scope {
-    /// True if it, or a directory above it, was requested.
+    /// True if the directory or one of its ancestors was requested.
     pub asked: bool,
-    /// True if it was backed up as a whole: it is a source or lies below one.
+    /// True if the directory was backed up in full: it is a source or lies below one.
     pub sourced: bool,
-    /// True if it only leads to a requested entry.
+    /// True if the directory only leads to a requested entry.
     pub is_way: bool,
-    /// True if the user named it, for this restore or for the backup.
+    /// True if the user named the directory, in this restore or in the backup.
     pub is_named: bool,
 }
 
@@ -55,7 +55,7 @@ impl Walk<'_> {
             // A single file is restored into the target itself, under its own name.
             self.above.truncate(self.above.iter().rposition(|byte| *byte == b'/').unwrap_or(0));
         }
-        // Everything is requested, unless there are paths.
+        // Without explicit paths, everything is requested.
         let is_everything = self.paths.is_empty() || self.paths.iter().any(Vec::is_empty);
         let sourced = self.is_source_or_below(&self.above);
         let is_way = tree.is_some() && (!is_everything || !sourced);
@@ -94,7 +94,7 @@ impl Walk<'_> {
         })
     }
 
-    /// If the user requested a link to a directory, only the link is restored; says where the directory is.
+    /// Warns that a requested link to a directory is restored only as a link, and names the directory.
     fn note_link(&mut self, place: &Place) {
         let Some(Entry { kind: EntryKind::Symlink, target: Some(target), .. }) = &place.entry else { return };
         let path = [&place.path()[..], b"/"].concat();
@@ -139,7 +139,7 @@ impl Walk<'_> {
 
     /// True if the directory `path` in the snapshot was backed up as a whole.
     fn is_source_or_below(&self, path: &[u8]) -> bool {
-        // Snapshots write their sources the way paths are displayed.
+        // Snapshots record their sources in escaped display form.
         let path = show_path(path);
         let sources = self.origin.sources.iter().map(|source| source.trim_end_matches('/'));
         sources.into_iter().any(|source| source == path || lies_below(path.as_bytes(), source.as_bytes()))

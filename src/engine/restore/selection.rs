@@ -17,7 +17,7 @@ pub struct Patterns {
 pub enum Verdict {
     /// The entry is selected with everything below it that is not excluded.
     Selected,
-    /// Something below it may be selected.
+    /// Something below the entry may be selected.
     Maybe,
     /// Neither the entry nor anything below it is selected.
     Out,
@@ -63,7 +63,7 @@ impl Patterns {
         self.exclude.unmatched()
     }
 
-    /// Decides about `path`; `parent_selected` is true if its directory is selected as a whole.
+    /// Matches `path` against the patterns; `parent_selected` means its whole directory is selected.
     pub fn verdict(&self, path: &[u8], is_dir: bool, parent_selected: bool) -> Verdict {
         // Always evaluated, because patterns without a match are reported.
         let is_included = self.has(&self.include, path, is_dir);

@@ -16,7 +16,7 @@ use crate::store::archive::{WarmUp, Warmth};
 #[derive(Debug, thiserror::Error)]
 #[error("{what}")]
 pub struct SourceError {
-    /// The kind of failure. Damage loses single files; any other kind ends the restore.
+    /// The kind of failure. Damage affects individual files; any other kind aborts the restore.
     pub kind: ErrorKind,
     /// The failed operation, with the name of the object.
     pub what: String,
@@ -29,11 +29,11 @@ impl SourceError {
     }
 }
 
-/// A pack as restores refer to it.
+/// A restore's reference to a pack.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct PackRef {
     pub name: PackName,
-    /// Bytes of its object.
+    /// Size of the stored object in bytes.
     pub sealed_len: u64,
 }
 
@@ -45,7 +45,7 @@ pub trait Source: Sync {
     fn directory(&self, list: &ChunkList) -> Result<(Vec<Entry>, LeftOut), SourceError> {
         Ok((self.tree(list)?, LeftOut::default()))
     }
-    /// The chunks of `list`, which may be an indirect one.
+    /// The chunk ids of `list`, with any indirection resolved.
     fn resolve(&self, list: &ChunkList) -> Result<Vec<ChunkId>, SourceError>;
     fn locate(&self, id: &ChunkId) -> Result<Location, SourceError>;
     /// Fetches and decrypts one range of a data pack's plaintext.
@@ -61,7 +61,7 @@ pub trait Source: Sync {
     }
     /// Records that the block at `offset` of a pack is damaged in all copies, for the next backup.
     fn meet_damage(&self, _pack: PackName, _offset: u32) {}
-    /// The contents of one chunk, from any other place that has it.
+    /// Reads one chunk from any location that has it.
     fn chunk(&self, _id: &ChunkId) -> Option<Bytes> {
         None
     }
@@ -87,10 +87,10 @@ pub struct Origin {
     pub snapshot: SnapshotId,
     /// The tree of `/`.
     pub root: ChunkList,
-    /// The sources of the backup, as absolute paths. Only in and below these may anything be deleted.
+    /// The backup's sources, as absolute paths. Nothing outside them may be deleted.
     pub sources: Vec<String>,
     /// Sources that the backup could not reach.
     pub missing: Vec<String>,
-    /// When the backup began: files that have not been changed since are as the backup read them.
+    /// When the backup began. Files unchanged since then still match what the backup read.
     pub time: Timestamp,
 }

@@ -1,9 +1,10 @@
 //! Strays: entries of a restored directory that the snapshot does not have, and that `--delete` removes.
 //!
-//! There may be no other copy of a stray, so it is only deleted if the snapshot proves that it did not exist.
-//! It is kept if it is outside the backup's sources, if the backup excluded it, could not read it or found
-//! its disk missing, if an exclude pattern matches it, and if it is on another file system, which may not
-//! have been mounted at the time. Files created since are kept if the backup's rules exclude them (`rules`).
+//! There may be no other copy of a stray, so it is deleted only if the snapshot proves that it did not exist
+//! at backup time. A stray is kept if it is outside the backup's sources; if the backup excluded it, could
+//! not read it or found its disk missing; if an exclude pattern matches it; or if it is on another file
+//! system, which may not have been mounted then. Newer files are kept if the backup's rules exclude them
+//! (`rules`).
 
 use crate::base::error_kind::chain;
 use crate::filter::{DirFilter, IGNORE_FILE};
@@ -17,15 +18,15 @@ use crate::sys::dir::{DirHandle, Listed, scan};
 use crate::sys::error::show_path;
 use crate::sys::stat::{FileKind, Stat};
 
-/// Most levels searched for strays; deeper ones are kept.
+/// Maximum depth searched for strays; anything deeper is kept.
 const DEPTH_MAX: usize = 512;
 
 /// An entry at the target that the snapshot does not have.
 #[derive(Clone, Debug)]
 pub struct Deletion {
-    /// The restored directory that contains it, directly or further below.
+    /// The nearest restored directory above the stray.
     pub parent: u32,
-    /// The names from that directory down to the one that contains it.
+    /// The path components from `parent` down to the stray's own directory.
     pub below: Vec<Vec<u8>>,
     pub name: Vec<u8>,
 }
@@ -40,8 +41,8 @@ struct Place<'a> {
 }
 
 impl Walk<'_> {
-    /// If deleting was requested, plans to remove all entries in the directory of `frame` that are neither
-    /// in `entries` nor `left_out` by the backup, nor would be if it ran now.
+    /// With `--delete`, plans to remove everything in the directory of `frame` except `entries`, the names
+    /// `left_out` by the backup, and anything a backup would exclude now.
     pub(super) fn plan_deletions(
         &mut self,
         frame: &Frame,
@@ -96,7 +97,7 @@ impl Walk<'_> {
         Ok(())
     }
 
-    /// Plans to remove those of `names` from a directory that may be removed; returns true if all may.
+    /// Plans the deletion of each removable entry in `names`; returns true if all are removable.
     fn plan_strays(&mut self, place: &Place<'_>, names: impl Iterator<Item = Vec<u8>>) -> bool {
         let (at, mut goes_whole) = (self.path.len(), true);
         for name in names {
@@ -105,8 +106,8 @@ impl Walk<'_> {
             if !self.may_go(place, &name) {
                 goes_whole = false;
             } else if name != IGNORE_FILE {
-                // Without its ignore file, the next restore would delete the files that it protects. It is
-                // only removed with its directory.
+                // An ignore file is removed only with its directory. Otherwise the next restore would delete
+                // the files it protects.
                 let below = place.below.clone();
                 self.found.deletions.push(Deletion { parent: place.item, below, name });
             }
@@ -115,8 +116,7 @@ impl Walk<'_> {
         goes_whole
     }
 
-    /// Returns true if the whole stray may be removed; otherwise plans the removal of those of its contents
-    /// that may be.
+    /// Returns true if the whole stray is removable; otherwise plans the deletion of its removable contents.
     fn may_go(&mut self, place: &Place<'_>, name: &[u8]) -> bool {
         let stat = match place.dir.stat_child(name) {
             Ok(stat) => stat,
@@ -131,7 +131,7 @@ impl Walk<'_> {
         let listed = Listed { name: name.to_vec(), stat };
         if self.was_missing()
             || self.patterns.excludes(&self.path, is_dir)
-            // The log of a database that stays.
+            // Keep the log of an excluded database.
             || main_of(&self.path).is_some_and(|main| self.patterns.excludes(main, false))
             || place.rules.judge(place.dir, &path, &listed).is_some()
         {
@@ -176,8 +176,8 @@ impl Walk<'_> {
         may_go
     }
 
-    /// True if the current path is, or is inside, a source that the backup could not reach; restores report
-    /// it.
+    /// True if the current path is at or below a source that the backup could not reach. Restores report such
+    /// sources.
     fn was_missing(&self) -> bool {
         let path = show_path(&self.full_path());
         let is_in = |source: &String| path == *source || lies_below(path.as_bytes(), source.as_bytes());
@@ -207,13 +207,13 @@ impl Walk<'_> {
     }
 }
 
-/// True if another file system, or another volume of one, begins at the directory `inner` in `outer`.
+/// True if `inner` is on a different mount or subvolume from its parent directory `outer`.
 pub(super) fn begins_another(inner: &Stat, outer: &Stat) -> bool {
     !inner.is_same_mount(outer) || inner.dev != outer.dev
 }
 
 impl Deletion {
-    /// Its path below the target.
+    /// The stray's path below the target.
     pub fn path(&self, items: &crate::restore::items::Items) -> Vec<u8> {
         let mut path = if self.parent == ROOT { Vec::new() } else { items.path(self.parent) };
         for name in self.below.iter().chain([&self.name]) {

@@ -11,10 +11,10 @@ pub const SCHEMA: &str = "lifeboat.restore/1";
 /// A file or directory that was not restored.
 #[derive(Clone, Debug, Serialize)]
 pub struct Failure {
-    /// Its path below the target, starting with `/` and escaped for display.
+    /// The path below the target, starting with `/` and escaped for display.
     pub path: String,
     pub why: String,
-    /// True if the repository is damaged.
+    /// True if the cause is damage to the repository.
     pub damage: bool,
 }
 
@@ -29,25 +29,25 @@ pub struct RestoreSummary {
     pub dirs: u64,
     /// Symbolic links, hard links, pipes, sockets and devices created.
     pub others: u64,
-    /// Entries whose contents were already right.
+    /// Entries whose contents were already up to date.
     pub unchanged: u64,
     /// Entries left alone as requested.
     pub kept: u64,
     /// Entries removed.
     pub deleted: u64,
-    /// Number of entries not restored for reasons that the user can change; `refusals` lists them.
+    /// Number of entries not restored for reasons that the user can fix; `refusals` lists them.
     pub refused: u64,
     pub refusals: Vec<Failure>,
     /// Everything that could not be restored.
     pub failed: Vec<Failure>,
-    /// Entries that were restored but differ from the snapshot: because of metadata that the target did not
-    /// accept, or because the backup could not read them completely. The first thousand.
+    /// The first thousand entries that were not restored exactly, because the target rejected their metadata
+    /// or the backup could not read them completely.
     pub incomplete: Vec<Failure>,
-    /// The number of such entries.
+    /// Total number of incomplete entries.
     pub incomplete_count: u64,
     /// Include patterns that match nothing in the snapshot.
     pub unmatched: Vec<String>,
-    /// Everything else that people should know; the first thousand.
+    /// The first thousand warnings.
     pub warnings: Vec<String>,
     pub warning_count: u64,
     /// Bytes written to files.
@@ -58,7 +58,7 @@ pub struct RestoreSummary {
     pub requests: u64,
     /// Bytes reused from existing files.
     pub reused_bytes: u64,
-    /// Files read and found right, including existing ones; `None` if none had to be verified.
+    /// Files read and found correct, including existing ones; `None` if verification was not requested.
     pub verified: Option<u64>,
     pub duration_seconds: f64,
     /// True if an interrupted restore was continued.

@@ -1,10 +1,10 @@
-//! Detects times that the target's file systems cannot store: they accept any time, and store the nearest
-//! possible one.
+//! Detects timestamps that the target's file systems cannot store. They silently store the nearest possible
+//! value instead.
 //!
-//! Some do not store fractions of a second; ext4 ends in 2038 with small inodes, and in 2446 with large ones.
-//! A file system can store one interval of times, so a few files are enough to test it: the first with a
-//! fraction, and those with an earlier or later time than all before. Times between 1980 and 2038 need no
-//! test.
+//! Some file systems drop fractions of a second; ext4's range ends in 2038 with small inodes, and in 2446
+//! with large ones. The supported range is contiguous, so only a few files need checking: the first with a
+//! fraction, and each that is earlier or later than all checked so far. Dates between 1980 and 2038 need no
+//! check.
 
 use std::collections::HashMap;
 use std::ops::RangeInclusive;
@@ -15,9 +15,9 @@ use crate::restore::items::{Action, ROOT};
 use crate::sys::error::show_path;
 use crate::text::format::rfc3339;
 
-/// Seconds since 1970 that every file system holds, from 1980-01-02 (FAT) to 2038-01-18 (32 bits).
+/// Unix times that every file system can store, from 1980-01-02 (FAT) to 2038-01-18 (32 bits).
 const EVERYWHERE: RangeInclusive<i64> = 315_619_200..=2_147_385_600;
-/// FAT, the coarsest, stores steps of two seconds.
+/// The coarsest timestamp resolution: two seconds, on FAT.
 pub const STEP_MAX_SECONDS: u64 = 2;
 
 /// The limits of one file system.
@@ -58,7 +58,7 @@ impl Run<'_> {
             let Ok(Some(stat)) = looked else { continue };
             let (wanted, found) = (item.mtime, stat.mtime);
             if wanted.seconds.abs_diff(found.seconds) > STEP_MAX_SECONDS {
-                // File systems round by less, so another program has changed the date since.
+                // Too far off for rounding. If the date is known to be storable, another program changed it.
                 if !is_held {
                     self.note_incomplete(number, wrong_date(wanted, found));
                 }
@@ -90,7 +90,7 @@ impl Run<'_> {
     }
 }
 
-/// Reports that the target has stored another date than `wanted`.
+/// The message for a date that the target stored as `found` instead of `wanted`.
 pub fn wrong_date(wanted: Timestamp, found: Timestamp) -> String {
     let (wanted, found) = (rfc3339(wanted), rfc3339(found));
     format!("its date is {found}, not {wanted}: its file system cannot store that date")

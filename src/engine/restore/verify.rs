@@ -1,5 +1,5 @@
-//! Reads back and hashes every chunk of every restored file from the target. Existing files that were right
-//! were already read during the comparison.
+//! Reads back and hashes every chunk of every restored file. Existing files that matched were already read
+//! during the comparison.
 
 use std::fs::File;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -24,7 +24,7 @@ struct Checker<'a> {
 }
 
 impl Run<'_> {
-    /// Reads back all written files; returns how many are right, including existing ones.
+    /// Reads back all written files; returns how many are correct, including existing ones.
     pub fn verify(&self) -> u64 {
         let items = &self.plan.items;
         let is_right = |number: u32| self.right[number as usize].load(Ordering::Relaxed);

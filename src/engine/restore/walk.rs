@@ -1,8 +1,8 @@
 //! Planning: walks the snapshot's trees and the target side by side, and changes nothing.
 //!
-//! Trees come from the repository and may be malicious: names are checked again, depth and number are
-//! limited, and a tree that contains itself is detected. Existing files are only examined. If one cannot be,
-//! only that entry and its contents are affected.
+//! Trees come from the repository and may be malicious: names are rechecked, depth and entry count are
+//! limited, and cycles are detected. Existing files are only examined. A failure to examine one affects only
+//! that entry and its contents.
 
 use std::collections::{HashMap, HashSet};
 
@@ -32,9 +32,9 @@ use crate::sys::path::Place;
 use crate::sys::process;
 use crate::sys::stat::Stat;
 
-/// Most directories kept open during the walk; deeper ones are opened when needed.
+/// Maximum directories kept open during the walk; deeper ones are opened on demand.
 const OPEN_DEPTH_MAX: u64 = 128;
-/// Entries between two checks for an interrupt, and between two progress reports.
+/// Number of entries between interrupt checks and progress reports.
 const REPORT_EVERY: u32 = 4096;
 /// ENAMETOOLONG on Linux: an entry with such a name cannot exist.
 const NAME_TOO_LONG: i32 = 36;
@@ -48,7 +48,7 @@ pub struct Found {
     pub blocks: Vec<BlockRef>,
     /// Strays to be removed.
     pub deletions: Vec<Deletion>,
-    /// Logs of databases that are updated, each with its database.
+    /// Item numbers of (log, database) for each database being updated.
     pub logs: Vec<(u32, u32)>,
     /// Warnings to read before agreeing to the plan.
     pub warnings: Vec<String>,
@@ -58,7 +58,7 @@ pub struct Found {
     pub idle_excludes: Vec<String>,
     /// True if a directory at the target passes its group on to new files.
     pub inherits_group: bool,
-    /// True if something in the snapshot could give power to its author.
+    /// True if something in the snapshot could grant privileges to its author.
     pub grants_power: bool,
     /// Requested entries that the backup could not read.
     pub incomplete: Incomplete,
@@ -74,9 +74,9 @@ pub struct Found {
 #[derive(Clone)]
 pub(super) enum Existing {
     Open(DirHandle),
-    /// Too deep to be kept open: its path below an open directory.
+    /// Too deep to keep open, so stored as a path below an open directory.
     Far(DirHandle, Place),
-    /// A directory of our own without read permission: the restore will open it.
+    /// A directory that we own but cannot read. The restore will make it accessible.
     Closed,
 }
 
@@ -89,12 +89,12 @@ pub(super) struct Frame {
     /// The handle from which `existing` is reached without following a link.
     pub base: Option<DirHandle>,
     pub stat: Option<Stat>,
-    /// True if the patterns select everything in it.
+    /// True if the patterns select everything in this directory.
     pub selected: bool,
     pub scope: Scope,
-    /// The enclosing boundary of a file system on which nothing is deleted, if any.
+    /// Index into `boundaries`, if this directory is on another file system, where nothing is deleted.
     pub boundary: Option<usize>,
-    /// The backup's rules in it; none outside of the sources, or if nothing is to be deleted.
+    /// The backup's rules for this directory; `None` outside the sources or without `--delete`.
     pub rules: Option<DirFilter>,
     /// Names that the target cannot distinguish from those of earlier entries.
     pub repeated: HashSet<Vec<u8>>,
@@ -117,11 +117,11 @@ pub struct Walk<'a> {
     pub(super) links: HashMap<FileIdentity, u32>,
     /// Files with several names, at the target and in the snapshot.
     pub(super) shared: Vec<Shared>,
-    /// Files that must be read before it is known whether they are right.
+    /// Files that must be read to determine whether they are up to date.
     pub(super) doubts: Vec<Doubt>,
     /// The rules of the backup, if anything is to be deleted.
     pub(super) rules: Option<Filter>,
-    /// Most directories open at once, adapted to the process's limit.
+    /// Maximum directories open at once, scaled to the process's open-file limit.
     pub(super) open_depth_max: usize,
     /// Paths where other file systems begin, and whether the user was told.
     pub(super) boundaries: Vec<(Vec<u8>, bool)>,
@@ -185,7 +185,7 @@ impl<'a> Walk<'a> {
                     let item = frame.item;
                     let is_on_way = item != ROOT && self.found.items.get(item).is_way;
                     frames.pop();
-                    // Nothing below it was selected.
+                    // Drop an intermediate directory if nothing below it was selected.
                     if is_on_way && self.found.items.len() == item + 1 {
                         self.found.items.truncate(item);
                     }
@@ -286,7 +286,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    /// Adds `entry` to the plan as one that cannot be restored because the target refuses.
+    /// Adds `entry` to the plan as refused, because of an `error` at the target.
     pub(super) fn give_up(
         &mut self,
         parent: u32,

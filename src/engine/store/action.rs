@@ -1,4 +1,4 @@
-//! The operations of a store by name, as wrappers count and select them.
+//! Names the store operations, so that wrappers can count and select them.
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub enum Action {

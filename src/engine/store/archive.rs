@@ -1,9 +1,9 @@
 //! Cold storage: objects that have to be warmed up before they can be read.
 //!
-//! An archive class stores an object cheaply, but a read fails until a readable copy has been requested and
-//! made, which takes minutes to days. The copy disappears again after the requested number of days. Requests
-//! cost money, so nothing here makes one by itself: the caller plans first, and a person agrees. Only the
-//! store remembers what was requested, so any machine can continue a wait, and nothing is paid twice.
+//! An archive class stores an object cheaply, but reads fail until a readable copy has been requested and
+//! made, which takes minutes to days. The copy expires after the requested number of days. Warm-up requests
+//! cost money, so they are never automatic: the caller plans first, and the user confirms. All request state
+//! lives in the store, so any machine can resume waiting, and nothing is paid for twice.
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,10 +16,10 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::{Store, StoreFuture};
 
-/// Requests in progress at the same time; the store's own limit may be lower.
+/// Maximum concurrent requests; the store's own limit may be lower.
 const AT_ONCE: usize = 32;
 
-/// The storage class of an object that cannot be read at once.
+/// The storage class of an object that cannot be read immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum ArchiveClass {
@@ -62,7 +62,7 @@ impl ArchiveClass {
         }
     }
 
-    /// True if a copy expires after the requested days. Objects in Intelligent-Tiering move by themselves.
+    /// True if a copy expires after the requested days. Intelligent-Tiering moves objects automatically.
     pub fn has_days(self) -> bool {
         matches!(self, ArchiveClass::Glacier | ArchiveClass::DeepArchive)
     }
@@ -101,7 +101,7 @@ pub struct WarmUp {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Warmth {
     Warm,
-    /// Not yet: a copy was requested and is being made.
+    /// A readable copy was requested but is not ready yet.
     Warming(ArchiveClass),
     /// A readable copy has to be requested first.
     Cold(ArchiveClass),
@@ -117,9 +117,9 @@ impl Warmth {
     }
 }
 
-/// Archive classes of a store that has them. See [`Store::archive`].
+/// The cold-storage operations of a store with archive classes. See [`Store::archive`].
 pub trait Archive: Send + Sync + fmt::Debug {
-    /// Whether an object may have to be warmed up: `false` if a listing showed it readable. No request.
+    /// Whether an object may need warming up: `false` if a listing showed it readable. Sends no request.
     fn may_be_cold(&self, key: &Key) -> bool;
 
     fn warmth<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, Warmth>;
@@ -128,8 +128,8 @@ pub trait Archive: Send + Sync + fmt::Debug {
     fn warm_up<'a>(&'a self, key: &'a Key, how: WarmUp) -> StoreFuture<'a, ()>;
 }
 
-/// Whether each of `keys` can be read now. No request is made for those that surely can. A missing object
-/// cannot be warmed up and counts as warm: the reader notices that it is missing.
+/// Whether each of `keys` can be read now. Sends no request for objects known to be readable. A missing
+/// object counts as warm: it cannot be warmed up, and the reader will report it.
 pub async fn warmth_of(store: Arc<dyn Store>, keys: Vec<Key>) -> Result<Vec<Warmth>, StoreError> {
     if store.archive().is_none() {
         return Ok(vec![Warmth::Warm; keys.len()]);
@@ -156,7 +156,7 @@ pub async fn warm_up_all(store: Arc<dyn Store>, keys: Vec<Key>, how: WarmUp) -> 
     each(&store, keys, ask).await.map(drop)
 }
 
-/// The results of `ask` for all of `keys`, several at a time; the first failure ends it.
+/// Runs `ask` on all `keys`, several at a time, and stops at the first failure.
 async fn each<T: Send + 'static, F: Future<Output = Result<T, StoreError>> + Send + 'static>(
     store: &Arc<dyn Store>,
     keys: Vec<Key>,
@@ -175,7 +175,7 @@ async fn each<T: Send + 'static, F: Future<Output = Result<T, StoreError>> + Sen
         match under_way.join_next().await {
             None => break,
             Some(Ok((at, result))) => results.push((at, result?)),
-            // Tasks are cancelled only with the whole set; a panic is a bug of this program.
+            // Tasks are cancelled only with the whole set, so this is a panic, which means a bug.
             Some(Err(error)) => std::panic::resume_unwind(error.into_panic()),
         }
     }

@@ -1,13 +1,14 @@
 //! A limit on bytes per second.
 //!
-//! Bodies are sent whole, so the limit holds on average: later operations wait for what earlier ones sent.
+//! Bodies are sent whole, so the limit holds only on average: later operations wait to make up for earlier
+//! ones.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::store::clock::Clock;
 
-/// How much idle time can be made up for afterwards.
+/// Maximum idle time that can be saved up for a burst.
 const BURST: Duration = Duration::from_secs(1);
 
 /// A token bucket that may be overdrawn by one body.
@@ -15,7 +16,7 @@ const BURST: Duration = Duration::from_secs(1);
 pub struct Bandwidth {
     bytes_per_second: u64,
     clock: Arc<dyn Clock>,
-    /// When everything taken so far will be paid for.
+    /// When the bucket will no longer be overdrawn.
     paid_at: Mutex<Duration>,
 }
 
@@ -25,7 +26,7 @@ impl Bandwidth {
         Self { bytes_per_second: bytes_per_second.max(1), clock, paid_at }
     }
 
-    /// Takes `bytes` once everything taken before is paid for.
+    /// Takes `bytes` from the bucket and waits until any earlier overdraft has cleared.
     pub async fn take(&self, bytes: u64) {
         let wait = self.charge(bytes);
         if !wait.is_zero() {
@@ -33,7 +34,7 @@ impl Bandwidth {
         }
     }
 
-    /// Counts `bytes` already transferred, and returns how long until those before them are paid for.
+    /// Charges `bytes` without waiting; returns the time until any earlier overdraft clears.
     pub fn charge(&self, bytes: u64) -> Duration {
         let now = self.clock.now();
         let cost = Duration::try_from_secs_f64(bytes as f64 / self.bytes_per_second as f64);

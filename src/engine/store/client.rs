@@ -1,10 +1,10 @@
 //! The blocking interface to a store, for the threads that chunk, compress and encrypt.
 //!
-//! A store that blocks anyway is called directly. All others share one tokio runtime, which starts with the
-//! first such client and ends with the last.
+//! A blocking store is called directly. Asynchronous stores share one tokio runtime, which starts with their
+//! first client and stops with their last.
 //!
-//! After an interrupt, a store has a moment to answer before it is given up: a server that accepts
-//! connections and never answers must not keep a command from ending.
+//! After an interrupt, operations get a short grace period and are then abandoned: a server that accepts
+//! connections but never answers must not stop a command from exiting.
 
 use std::io;
 use std::ops::Range;
@@ -30,7 +30,7 @@ use crate::store::{ObjectMeta, Store, StoreFuture};
 
 /// How long a store may take to answer once the run is interrupted.
 const PATIENCE: Duration = Duration::from_secs(1);
-/// Bytes that an upload in progress is expected to send in each further second.
+/// Assumed upload rate, used to extend the grace period for an upload in progress.
 const UPLOAD_BYTES_PER_SECOND: usize = 4 << 20;
 /// The longest time between two checks of the interrupt.
 const LOOK: Duration = Duration::from_millis(100);
@@ -41,7 +41,7 @@ const LOOK: Duration = Duration::from_millis(100);
 #[derive(Clone, Debug)]
 pub struct Client {
     store: Arc<dyn Store>,
-    /// `None` if the store blocks anyway.
+    /// `None` for a blocking store.
     executor: Option<Arc<Executor>>,
     patience: Patience,
     /// See [`Client::look_first`].
@@ -49,16 +49,16 @@ pub struct Client {
     pub(super) recall: Option<Recall>,
 }
 
-/// When a store that does not answer is given up: never before an interrupt.
+/// Decides when to stop waiting for an unresponsive store, which happens only after an interrupt.
 #[derive(Clone, Debug, Default)]
 struct Patience {
     interrupt: Interrupt,
-    /// Set once an operation was given up, so that later ones do not wait as well.
+    /// Set once an operation has been abandoned, so that later ones skip the grace period.
     is_over: Arc<AtomicBool>,
 }
 
 impl Patience {
-    /// Whether to give up an operation with `bytes` to send; `since` is when the interrupt was seen.
+    /// Whether to abandon an operation with `bytes` to send; `since` is when the interrupt was seen.
     fn ends(&self, since: &mut Option<Instant>, bytes: usize) -> bool {
         if !self.interrupt.is_set() {
             return false;
@@ -80,7 +80,7 @@ impl Client {
         Ok(Client { store, executor, patience, looks_first, recall })
     }
 
-    /// Stops waiting for a silent store a moment after `interrupt` is set.
+    /// Makes the client stop waiting for an unresponsive store shortly after `interrupt` is set.
     pub fn heeding(mut self, interrupt: &Interrupt) -> Client {
         self.patience = Patience { interrupt: interrupt.clone(), is_over: Arc::default() };
         self
@@ -94,7 +94,7 @@ impl Client {
         self.store.location()
     }
 
-    /// From now on, looks whether a contested name exists before creating it: the store may overwrite.
+    /// Makes `create` check whether a contested key exists first, for stores that may overwrite it.
     pub fn look_first(&self) {
         self.looks_first.store(true, Ordering::Relaxed);
     }
@@ -106,9 +106,9 @@ impl Client {
         self.finish(self.store.create(key, body))
     }
 
-    /// Whether the store refuses to create `key` again with its `body`, and so picks one of racing creates.
+    /// Tests whether the store refuses to create `key` again, so that racing creates have one winner.
     pub fn keeps_first(&self, key: &Key, body: &Bytes) -> Result<bool, StoreError> {
-        // A single success may be a refusal whose answer was lost, or a replica that lacked the object.
+        // Try twice: one success may be due to a lost refusal, or to a replica that lacked the object.
         for _ in 0..2 {
             match self.finish(self.store.create(key, body.clone())) {
                 Ok(()) => {}
@@ -146,7 +146,7 @@ impl Client {
         self.finish(self.store.list(prefix))
     }
 
-    /// Like [`Client::list`], without objects that are on fewer replicas than a write needs.
+    /// Like [`Client::list`], but omits objects held by fewer replicas than the write quorum.
     pub fn list_stored(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         match self.with_replicas(|set| set.list_stored(prefix)) {
             Some(listed) => listed,
@@ -176,7 +176,7 @@ impl Client {
         self.executor.as_ref().and_then(|executor| self.patiently(executor, work(set)))
     }
 
-    /// Names of replicas that cannot be read. They may have what the others lack.
+    /// Names of the unreachable replicas, which may hold objects that the others lack.
     pub fn away(&self) -> Vec<String> {
         let state = self.store.replicas().map(|replicas| replicas.set().state());
         let away = state.into_iter().flat_map(|state| state.replicas).filter(|one| !one.is_reachable);
@@ -214,7 +214,7 @@ impl Client {
         policies?.into_iter().min_by_key(|policy| (policy.mode, policy.duration))
     }
 
-    /// Whether an underlying store should have locked the object `key`, and has not.
+    /// Whether any underlying store has a lock policy but left the object `key` unlocked.
     pub fn forgets_lock(&self, key: &Key) -> Result<bool, StoreError> {
         for part in self.parts() {
             if let Some(vault) = part.vault().filter(|vault| vault.policy().is_some())
@@ -226,7 +226,7 @@ impl Client {
         Ok(false)
     }
 
-    /// When an object was deleted that a versioned bucket has kept; also `None` if the store cannot tell.
+    /// When `key` was deleted, if a versioned bucket still holds it; `None` otherwise or if unknown.
     pub fn deleted_at(&self, key: &Key) -> Option<Timestamp> {
         self.parts().iter().find_map(|part| {
             let versions = self.finish(part.vault()?.versions(key.as_str())).ok()?;
@@ -235,7 +235,7 @@ impl Client {
         })
     }
 
-    /// Starts to create an object and returns. The caller limits how many: each costs memory or a thread.
+    /// Starts creating an object. The caller must limit concurrency: each call costs memory or a thread.
     pub fn create_in_background(&self, key: Key, body: Bytes) -> Pending {
         let (tell, outcome) = mpsc::channel();
         let (name, bytes, client) = (key.to_string(), body.len(), self.clone());
@@ -248,19 +248,19 @@ impl Client {
             None => {
                 let client = self.clone();
                 let work = move || drop(tell.send(client.create(&key, body)));
-                // If no thread can be started, the closure is dropped, which tells the receiver.
+                // If the thread cannot start, the sender is dropped and the receiver reports the failure.
                 let _ = thread::Builder::new().name("store-create".into()).spawn(work);
             }
         }
         Pending { outcome, done: None, client, key: name, bytes }
     }
 
-    /// Blocks until `operation` is done or its store is given up.
+    /// Blocks until `operation` completes or is abandoned after an interrupt.
     pub fn finish<T>(&self, mut operation: StoreFuture<'_, T>) -> Result<T, StoreError> {
         let executor = match &self.executor {
             Some(executor) => Arc::clone(executor),
             None => {
-                // A blocking store is done by now, unless this is a thread of a runtime.
+                // A blocking store finishes on the first poll, unless called from a runtime thread.
                 if let Poll::Ready(done) = operation.as_mut().poll(&mut Context::from_waker(Waker::noop())) {
                     return done;
                 }
@@ -271,7 +271,7 @@ impl Client {
             .unwrap_or_else(|| Err(StoreError::Interrupted { location: self.location() }))
     }
 
-    /// Blocks until `work` is done; `None` if it is given up.
+    /// Blocks until `work` completes; `None` if it is abandoned after an interrupt.
     fn patiently<T>(&self, executor: &Executor, work: impl Future<Output = T>) -> Option<T> {
         executor.runtime().block_on(async {
             let (mut work, mut since) = (pin!(work), None);
@@ -286,7 +286,7 @@ impl Client {
     }
 }
 
-/// `got`, if its length is that of `range`.
+/// Returns `got` if its length matches `range`, otherwise `ShortRead`.
 pub(super) fn exactly(
     got: Bytes,
     store: &dyn Store,
@@ -305,7 +305,7 @@ pub(super) fn exactly(
 struct Executor(Option<Runtime>);
 
 impl Executor {
-    /// The existing one, or a new one for `store`.
+    /// Returns the shared executor, starting it if necessary.
     fn shared(store: &dyn Store) -> Result<Arc<Executor>, StoreError> {
         static SHARED: Mutex<Weak<Executor>> = Mutex::new(Weak::new());
         let mut shared = SHARED.lock().unwrap_or_else(PoisonError::into_inner);
@@ -325,7 +325,7 @@ impl Executor {
     }
 
     fn runtime(&self) -> &Runtime {
-        // Only `drop` takes it out.
+        // Only `drop` takes the runtime out.
         self.0.as_ref().expect("the runtime is taken out only when dropped")
     }
 }
@@ -351,7 +351,7 @@ pub struct Pending {
 }
 
 impl Pending {
-    /// Blocks until the object is durable or has failed, or its store is given up.
+    /// Blocks until the object is durable, or the write fails or is abandoned after an interrupt.
     pub fn wait(mut self) -> Result<(), StoreError> {
         let mut since = None;
         loop {

@@ -1,4 +1,4 @@
-//! Time for the wrappers, injected so that tests of back-offs take no time and are reproducible.
+//! An injectable clock for the store wrappers, so that back-off tests are instant and reproducible.
 
 use std::fmt;
 use std::future::poll_fn;
@@ -15,7 +15,7 @@ pub trait Clock: Send + Sync + fmt::Debug {
     fn sleep(&self, time: Duration) -> Sleep;
 }
 
-/// The machine's clock. Its waits need a tokio runtime, which every client has.
+/// The machine's clock. Sleeping needs a tokio runtime, which every client has.
 #[derive(Debug)]
 pub struct RealClock(pub Instant);
 
@@ -50,13 +50,12 @@ mod virtual_clock {
 
     use super::{Clock, Sleep};
 
-    /// A clock for tests: whoever waits has waited at once, and the clock stands where the wait would have
-    /// ended. Clones share it. A time limit therefore passes as soon as there is nothing else to be done.
+    /// A test clock: a sleep returns immediately and advances the time to its deadline. A timeout therefore
+    /// fires as soon as no other work is ready. Clones share the same time.
     #[derive(Clone, Debug, Default)]
     pub struct VirtualClock(Arc<Mutex<Duration>>);
 
     impl VirtualClock {
-        /// Lets time pass.
         pub fn advance(&self, time: Duration) {
             let mut now = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             *now = now.saturating_add(time);

@@ -1,7 +1,7 @@
-//! Limits how many operations a store gets at the same time.
+//! Limits the number of concurrent operations on a store.
 //!
-//! The limit starts low and grows by one after each success. When the store asks to slow down, or an
-//! operation times out, it is halved; then it grows by one after as many successes as there are places.
+//! The limit starts low and grows by one after each success. It is halved when the store throttles or an
+//! operation times out. From then on, a limit of N grows by one after N successes.
 
 use std::io;
 use std::pin::pin;
@@ -15,7 +15,7 @@ use crate::store::counters::Counters;
 use crate::store::error::StoreError;
 
 const INITIAL: usize = 4;
-/// The longest pause that a store can ask for; a hostile one would ask for an endless one.
+/// Maximum pause that a store can request, so that a hostile store cannot stall the run forever.
 const HOLD_MAX: Duration = Duration::from_secs(120);
 
 #[derive(Debug)]
@@ -35,12 +35,12 @@ struct State {
     successes: usize,
     /// The limit was halved, so it grows slowly.
     is_careful: bool,
-    /// Operations that began earlier say nothing about the new limit.
+    /// When the limit was last halved. Operations begun earlier say nothing about the new limit.
     halved_at: Duration,
     hold_until: Duration,
 }
 
-/// One place under the limit, released when it is dropped.
+/// One concurrency slot, released on drop.
 #[derive(Debug)]
 pub struct Connection<'a> {
     connections: &'a Connections,
@@ -62,7 +62,7 @@ impl Connections {
         Self { max, clock, counters, freed: Notify::new(), state: Mutex::new(state) }
     }
 
-    /// Waits for a place, and until the pause that the store asked for is over.
+    /// Waits for a free slot and for the end of any pause that the store requested.
     pub async fn enter(&self) -> Connection<'_> {
         loop {
             let mut freed = pin!(self.freed.notified());
@@ -116,7 +116,7 @@ impl Connections {
 }
 
 impl Connection<'_> {
-    /// Releases the place, and adjusts the limit to the result.
+    /// Releases the slot and adjusts the limit according to `result`.
     pub fn leave<T>(self, result: &Result<T, StoreError>) {
         match result {
             Err(StoreError::Throttled { after, .. }) => {

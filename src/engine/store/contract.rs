@@ -15,7 +15,7 @@ use crate::store::key::Key;
 const RACERS: usize = 8;
 const ROUNDS: usize = 12;
 
-/// Checks every clause of the contract that shows outside. `make` returns a new, empty store each time.
+/// Checks every observable clause of the contract. `make` returns a new, empty store each time.
 pub fn check_contract(make: impl Fn() -> Arc<dyn Store>) {
     let new = || Client::new(make()).expect("a client of a new store");
     for check in [
@@ -71,7 +71,7 @@ fn creating_never_replaces(client: &Client) {
 
 fn what_is_missing_is_not_found(client: &Client) {
     client.create(&key("packs/00/there"), body("x")).expect("creating a new object");
-    // No beginning of a key, which some servers (SeaweedFS 4.18) have as an empty object.
+    // Avoid prefixes of existing keys: some servers (SeaweedFS 4.18) serve them as empty objects.
     for missing in ["config", "packs/00/missing", "packs/01/there"] {
         let missing = key(missing);
         for (what, error) in [

@@ -9,20 +9,20 @@ pub struct Counters(Mutex<Counts>);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     pub operations: u64,
-    /// Attempts beyond the first of an operation.
+    /// Attempts after an operation's first.
     pub retries: u64,
     /// Attempts that the store refused because there were too many requests.
     pub throttled: u64,
     pub timed_out: u64,
-    /// Writes that had succeeded although their acknowledgement was lost, as reading back showed.
+    /// Writes whose acknowledgement was lost, but which a read-back showed to have succeeded.
     pub lost_acknowledgements: u64,
-    /// Operations that might have succeeded later, but had used up their attempts or their time.
+    /// Operations that ran out of attempts or time while failing with transient errors.
     pub given_up: u64,
-    /// Time spent between attempts, of all operations together.
+    /// Total time spent between attempts, across all operations.
     pub waited: Duration,
-    /// The most operations in progress at once.
+    /// Peak number of concurrent operations.
     pub connections_peak: u64,
-    /// How often the number of operations at once was halved.
+    /// Number of times the concurrency limit was halved.
     pub back_offs: u64,
 }
 

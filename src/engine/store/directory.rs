@@ -1,9 +1,10 @@
 //! A store in a directory: an object is a file, its key the path beneath the root.
 //!
 //! Objects are written in `tmp/`, made durable, and then renamed into place, so a process killed at any
-//! moment leaves an object or nothing. There are no locks: a create is a rename that never overwrites.
-//! Everything is private to the owner of the root (0700 and 0600), no matter who writes it. If the root's
-//! group may write there, it has access too. It trusts nothing beneath the root: no link is followed.
+//! moment leaves a whole object or nothing. There are no locks: a create is a rename that never overwrites.
+//! Everything is private to the owner of the root (0700 and 0600), no matter who writes it. If the root is
+//! group-writable, the group gets access too. Nothing beneath the root is trusted, so links are never
+//! followed.
 
 use std::collections::HashSet;
 use std::fs::{DirBuilder, File};
@@ -31,11 +32,11 @@ use crate::sys::stat::{FileKind, Stat};
 use crate::sys::target::shared::Sharing;
 use crate::sys::target::{Target, TargetDir};
 
-/// The folder for unfinished writes, which no operation shows.
+/// The folder for unfinished writes, hidden from all store operations.
 const TMP: &[u8] = RESERVED_SEGMENT.as_bytes();
-/// The prefix of their names.
+/// File name prefix of unfinished writes.
 const DRAFT: &str = "write-";
-/// Age at which an unfinished write counts as abandoned. A slower writer gets an error, and no damage.
+/// Age at which an unfinished write counts as abandoned. A slower writer fails without causing damage.
 const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
 /// The folder that mkfs creates at the root of a file system.
 const LOST_AND_FOUND: &str = "lost+found";
@@ -98,7 +99,7 @@ fn make_root(path: &Path) -> io::Result<()> {
     Ok(())
 }
 
-/// Removes from `tmp` what dead writers have left.
+/// Removes abandoned writes from `tmp`.
 fn sweep(root: &Target) -> SysResult<()> {
     let tmp = root.dir(&[TMP])?;
     let abandoned = SystemClock.now().minus(ABANDONED_AFTER);
@@ -138,7 +139,7 @@ impl Inner {
         let mut reached = self.root.root().clone();
         for name in path.split('/') {
             let folder = self.ensure_folder(&reached, name.as_bytes())?;
-            // Also if the folder existed: the process that created it may not have synced it yet.
+            // Sync even if the folder existed: the process that created it may not have synced it yet.
             reached.sync()?;
             reached = folder;
         }
@@ -146,7 +147,7 @@ impl Inner {
         Ok(reached)
     }
 
-    /// The folder `name` in `parent`, made where it is missing.
+    /// The folder `name` in `parent`, created if it is missing.
     fn ensure_folder(&self, parent: &TargetDir, name: &[u8]) -> SysResult<TargetDir> {
         let (folder, is_new) = parent.ensure_dir(name)?;
         if is_new {
@@ -155,19 +156,19 @@ impl Inner {
         Ok(folder)
     }
 
-    /// The set stays valid even if a thread died while holding it.
+    /// Ignores poisoning: the set stays valid even if a thread panicked while holding the lock.
     fn durable(&self) -> MutexGuard<'_, HashSet<String>> {
         self.durable.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Writes an object, on a full disk with the reserve if that is meant for it.
+    /// Writes an object. On a full disk, releases the reserved space and retries if `key` may use it.
     fn write(&self, key: &Key, body: &Bytes, replace: bool) -> SysResult<()> {
         let is_full = |error: &SysError| {
             matches!(error.io_kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
         };
         match self.try_write(key, body, replace) {
             Err(error) if is_full(&error) && reserve::is_for(key) => {
-                // Or another thread has just given it up.
+                // Retry even if there is nothing to release: another thread may have just freed the reserve.
                 reserve::release(&self.root);
                 self.try_write(key, body, replace)
             }
@@ -196,7 +197,7 @@ impl Inner {
             .map_err(|error| tmp.handle().error("write", draft, error))
             .and_then(|()| tmp.rename(draft, &folder, leaf.as_bytes(), replace));
         if placed.is_err() {
-            // If it cannot be removed now, a later open sweeps it up.
+            // If the draft cannot be removed now, a later `open` sweeps it up.
             let _ = tmp.unlink(draft);
         }
         placed.and_then(|()| folder.sync())
@@ -209,7 +210,7 @@ impl Inner {
     fn write_error(&self, key: &Key, source: io::Error) -> StoreError {
         let location = self.location.clone();
         match source.raw_os_error().map(Errno::from_raw_os_error) {
-            // Not "not found": a directory in its path was removed in the meantime.
+            // A parent directory was removed during the write. Do not report this as a missing object.
             Some(Errno::NOENT) => StoreError::Io { location, key: key.to_string(), action: "write", source },
             Some(Errno::OPNOTSUPP) => StoreError::Unsupported {
                 location,
@@ -221,7 +222,7 @@ impl Inner {
         }
     }
 
-    /// Converts an error of reading an object. Only regular files are objects.
+    /// Converts an error from reading an object. Only regular files are objects.
     fn read_error(&self, key: &Key, source: io::Error) -> StoreError {
         let (location, name) = (self.location.clone(), key.to_string());
         match source.raw_os_error().map(Errno::from_raw_os_error) {
@@ -270,8 +271,8 @@ impl Inner {
         }
     }
 
-    /// Adds the objects of one folder to `found` and its folders to `pending`. `folder` ends in `/`. Other
-    /// entries, and names that are no keys, are skipped.
+    /// Adds the objects of one folder to `found` and its subfolders to `pending`. `folder` ends in `/`. Other
+    /// entries, and names that are not valid keys, are skipped.
     fn list_folder(
         &self,
         folder: &str,
@@ -305,7 +306,7 @@ impl BlockingStore for DirectoryStore {
 
     fn create_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
         let exists = || StoreError::AlreadyExists { location: self.location_now(), key: key.to_string() };
-        // Only avoids a useless write; the rename decides.
+        // This check only saves a wasted write; the rename is what prevents overwriting.
         if self.0.place(key).and_then(|(folder, name)| folder.handle().stat_child(name)).is_ok() {
             return Err(exists());
         }
@@ -348,7 +349,7 @@ impl BlockingStore for DirectoryStore {
         let mut pending = vec![prefix.to_owned()];
         while let Some(folder) = pending.pop() {
             match self.0.list_folder(&folder, &mut found, &mut pending) {
-                // It was removed, or never existed.
+                // The folder was removed, or never existed.
                 Err(error)
                     if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {}
                 Err(error) => {
@@ -371,7 +372,7 @@ impl BlockingStore for DirectoryStore {
         });
         match deleted.map_err(|error| error.source) {
             Err(error) => match error.raw_os_error().map(Errno::from_raw_os_error) {
-                // A directory is no object either.
+                // Nothing to delete. A directory does not count as an object.
                 Some(Errno::NOENT | Errno::NOTDIR | Errno::ISDIR) => Ok(()),
                 _ => Err(self.0.error(key.as_str(), "delete", error)),
             },

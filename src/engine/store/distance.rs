@@ -1,9 +1,9 @@
-//! Sends requests at once where each takes a round trip, and one after another to local directories.
+//! Sends requests concurrently to remote stores, and sequentially to local directories.
 
 use crate::store::client::Client;
 use crate::sys::process;
 
-/// Most requests at the same time.
+/// Maximum concurrent requests.
 const REQUESTS: usize = 32;
 
 impl Client {

@@ -1,4 +1,4 @@
-//! Errors of stores: precise enough for the caller to decide and for a person to act.
+//! Store errors, precise enough for callers to handle and for users to act on.
 //!
 //! Every variant names the store and the object, and none repeats its source: the whole chain is printed.
 
@@ -10,11 +10,11 @@ use rustix::io::Errno;
 
 use crate::base::error_kind::ErrorKind;
 
-/// A failure of one operation on one object of one store: `location` names the store, `key` the object or
-/// what else was asked for, and `action` the operation. Texts of servers are escaped and shortened.
+/// A failed store operation: `location` names the store, `key` the object or other resource, and `action` the
+/// operation. Server messages are escaped and truncated.
 #[derive(Debug, thiserror::Error)]
 pub enum StoreError {
-    /// A create-only write found an existing object. After a failed attempt it may be the caller's own.
+    /// A create-only write found an existing object, possibly from the caller's own earlier attempt.
     #[error("{location}: {key} already exists")]
     AlreadyExists { location: String, key: String },
     #[error("{location}: there is no {key}")]
@@ -48,11 +48,11 @@ pub enum StoreError {
     Locked {
         location: String,
         key: String,
-        /// The end of its retention, in UTC.
+        /// The end of the object's retention period, in UTC.
         until: Box<str>,
         mode: &'static str,
     },
-    /// An entry that the store did not create is where an object should be.
+    /// The object's path is occupied by an entry that the store did not create.
     #[error("{location}: {key} is refused: {why}")]
     Refused { location: String, key: String, why: &'static str },
     #[error("{}", describe(location, key, action, source.kind()))]
@@ -67,7 +67,7 @@ pub enum StoreError {
         location: String,
         key: String,
         action: &'static str,
-        /// How long the store asks to wait, if it says so.
+        /// The delay that the store requested, if any.
         after: Option<Duration>,
     },
     #[error("{location}: {why}")]
@@ -139,7 +139,7 @@ impl StoreError {
         }
     }
 
-    /// Whether it concerns only this object, so that others can probably be read.
+    /// Whether the error affects only this object, so that others can probably be read.
     pub fn is_of_one_object(&self) -> bool {
         match self {
             StoreError::NotFound { .. }

@@ -1,8 +1,8 @@
-//! Recognizes addresses in the syntax of other tools, and says what to type here instead.
+//! Recognises repository addresses in other tools' syntax, and suggests the Lifeboat equivalent.
 //!
-//! People who come from restic, borg, rclone or kopia type what they know. Taken as a path, `sftp:host:/x`
-//! would silently create a directory of that name on the very disk that is to be backed up. So anything that
-//! looks like an address is refused; a local directory with such a name is written with `./` in front.
+//! Users of restic, borg, rclone or kopia type the syntax they know. Treated as a path, `sftp:host:/x` would
+//! silently create a directory of that name on the very disk being backed up. Anything that looks like an
+//! address is therefore refused; a local directory with such a name needs a leading `./`.
 
 /// Domains of S3 services, for addresses without a scheme.
 const S3_HOSTS: &[&str] = &[
@@ -45,7 +45,7 @@ pub fn explain(text: &str) -> Option<String> {
     }
 }
 
-/// Advice on how to reach here what another tool addresses with `scheme`.
+/// Suggests the Lifeboat equivalent of another tool's `scheme`.
 fn advice(scheme: &str, rest: &str) -> Option<String> {
     let place = rest.trim_start_matches('/');
     Some(match scheme.to_ascii_lowercase().as_str() {
@@ -113,14 +113,14 @@ fn s3(rest: &str) -> String {
     }
 }
 
-/// A service with an S3 interface, which other tools address as `BUCKET:PATH`.
+/// Advice for an S3-compatible service that other tools address as `BUCKET:PATH`.
 fn by_s3(service: &str, place: &str, endpoint: &str) -> String {
     let place = place.replacen(':', "/", 1).replace("//", "/");
     let place = if place.is_empty() { "BUCKET" } else { place.trim_end_matches('/') };
     format!("{service} is reached through its S3 interface: s3://{place}?endpoint={endpoint}")
 }
 
-/// `[USER@]HOST:PATH` or `[USER@]HOST[:PORT]/PATH`, or anything else with a colon in its first part.
+/// Advice for `[USER@]HOST:PATH`, `[USER@]HOST[:PORT]/PATH`, or any other first component with a colon.
 fn other_machine(place: &str) -> String {
     let (machine, path) = place.split_once('/').unwrap_or((place, ""));
     let port = machine.split_once(':').filter(|(_, port)| place.contains('/') && port.parse::<u16>().is_ok());

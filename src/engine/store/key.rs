@@ -7,17 +7,17 @@ use std::fmt;
 
 use crate::store::error::StoreError;
 
-/// Longest key, in bytes (the bound of S3).
+/// Maximum key length in bytes (the S3 limit).
 pub const KEY_MAX_BYTES: usize = 1024;
-/// Longest segment of a key, in bytes (the bound of Linux file systems).
+/// Maximum key segment length in bytes (the limit on Linux file systems).
 pub const SEGMENT_MAX_BYTES: usize = 255;
-/// The first segment that no key may have: backends keep unfinished writes there.
+/// No key may start with this segment: backends keep unfinished writes there.
 pub const RESERVED_SEGMENT: &str = "tmp";
 
 /// The name of an object: segments of `[A-Za-z0-9._@:+-]`, joined by `/`.
 ///
-/// No segment is empty, `.` or `..`, or longer than 255 bytes; the first is never `tmp`; the whole is at most
-/// 1024 bytes. No key may continue another (`a` and `a/b`): directories cannot hold both.
+/// No segment is empty, `.` or `..`, or longer than 255 bytes; the first is never `tmp`; the whole key is at
+/// most 1024 bytes. No key may be a path prefix of another (`a` and `a/b`): directories cannot hold both.
 #[derive(Clone, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct Key(String);
 
@@ -42,7 +42,7 @@ impl Key {
         !matches!(folder, "packs" | "index" | "snapshots" | "sessions" | "decisions")
     }
 
-    /// Everything before the last `/`, and the last segment; the former is empty where there is none.
+    /// Splits at the last `/` into folder and name. The folder is empty for a top-level key.
     pub fn split(&self) -> (&str, &str) {
         self.0.rsplit_once('/').unwrap_or(("", &self.0))
     }

@@ -1,8 +1,8 @@
-//! Floor 2: object stores: one trait with a written contract, its backends, and its wrappers.
+//! Floor 2: the object store trait with its written contract, backends and wrappers.
 //!
-//! A store is deliberately simple: it keeps named, immutable byte strings. It knows neither packs nor keys,
-//! and the floors above check every byte that it returns, because it may be hostile. Retries, replicas and
-//! limits are wrappers around the trait, not options of a backend.
+//! A store is deliberately simple: it keeps named, immutable byte strings and knows nothing of packs or
+//! encryption. It may be hostile, so the floors above check every byte it returns. Retries, replicas and
+//! limits are wrappers around the trait, not backend options.
 
 pub mod action;
 pub mod archive;
@@ -60,7 +60,7 @@ pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>>
 pub struct ObjectMeta {
     pub key: Key,
     pub size: u64,
-    /// When it was written, by the store's clock, if known. Nothing relies on it for safety.
+    /// When the object was written, by the store's clock, if known. Never relied on for safety.
     pub modified: Option<Timestamp>,
 }
 
@@ -88,13 +88,13 @@ pub struct ObjectMeta {
 /// - **Nothing is trusted.** A store may hold anything: what it returns is checked by its reader. But
 ///   no operation returns more bytes than its bound, nor fewer than were asked for.
 pub trait Store: Send + Sync + fmt::Debug {
-    /// Its address for messages: a path, or a URL without credentials.
+    /// The store's address for messages: a path, or a URL without credentials.
     fn location(&self) -> String;
 
     /// Writes a new object; `AlreadyExists` if there is one. Durable when it returns `Ok`.
     fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()>;
 
-    /// Writes an object, and overwrites an existing one. Durable when it returns `Ok`.
+    /// Writes an object, overwriting any existing one. Durable when it returns `Ok`.
     fn put<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()>;
 
     /// The whole object; `TooLarge` if it has more than `max_bytes`, before memory is allocated.
@@ -122,19 +122,19 @@ pub trait Store: Send + Sync + fmt::Debug {
         None
     }
 
-    /// Versions and retention, if the store supports them; wrappers pass it on.
+    /// Versions and retention, if the store supports them. Wrappers forward this call.
     fn vault(&self) -> Option<&dyn Vault> {
         None
     }
 
-    /// Archive classes, if the store has them; wrappers pass it on.
+    /// Archive classes, if the store has them. Wrappers forward this call.
     fn archive(&self) -> Option<&dyn Archive> {
         None
     }
 }
 
-/// A store whose calls block the thread. Each does what its namesake in [`Store`] does, under the same
-/// contract. Anything that implements this and is cheap to clone is a [`Store`].
+/// A store whose calls block the thread. Each method mirrors its counterpart in [`Store`], under the same
+/// contract. Any implementor that is cheap to clone is also a [`Store`].
 pub trait BlockingStore: Send + Sync + fmt::Debug {
     fn location_now(&self) -> String;
     fn create_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError>;
@@ -191,7 +191,7 @@ impl<B: BlockingStore + Clone + 'static> Store for B {
     }
 }
 
-/// Runs blocking work where it delays nothing: on tokio's blocking threads or, without a runtime, here.
+/// Runs blocking work on tokio's blocking pool, or inline if there is no runtime.
 fn off_the_reactor<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, StoreError> + Send + 'static,
 ) -> StoreFuture<'static, T> {
@@ -213,7 +213,7 @@ pub fn directory_of(url: &str) -> Option<PathBuf> {
     check_url(url).ok().flatten()
 }
 
-/// Refuses a URL that names no possible repository; returns the directory if it names one.
+/// Validates a repository URL; returns the path if it names a local directory.
 pub fn check_url(url: &str) -> Result<Option<PathBuf>, StoreError> {
     Ok(match place::parse(url)? {
         Place::Directory(path) => Some(path),
@@ -224,8 +224,8 @@ pub fn check_url(url: &str) -> Result<Option<PathBuf>, StoreError> {
 /// The store that `url` names: a path, a `file://` URL, or `s3://`. `create` creates a missing directory or
 /// bucket. Only this function knows all backends.
 ///
-/// A network backend is wrapped by [`tuning::wrap`]. Errors of a directory are permanent, so it keeps its
-/// blocking interface and is wrapped only if there is a bandwidth limit.
+/// A network backend is wrapped by [`tuning::wrap`]. A directory's errors are not worth retrying, so it keeps
+/// its blocking interface and is wrapped only if there is a bandwidth limit.
 pub fn open(url: &str, create: bool, tuning: &Tuning) -> Result<Arc<dyn Store>, StoreError> {
     match place::parse(url)? {
         Place::Directory(path) => {

@@ -1,11 +1,11 @@
 //! A store as it was: a view that ignores every delete and every write after a point in time.
 //!
-//! In a versioned bucket, deleted and replaced objects remain as versions. This view shows the newest version
-//! of each object that is not later than the given time, and reads it by its version id, so that nobody with
-//! credentials that may write, but not delete versions, can hide anything from it. It is read-only, so no
-//! session, deletion or repair can be recorded in it.
+//! In a versioned bucket, deleted and replaced objects remain as versions. This view shows each object's
+//! newest version at the given time, and reads it by version id. An attacker who can write, but cannot delete
+//! versions, therefore cannot hide anything. The view is read-only, so it cannot record sessions, deletions
+//! or repairs.
 //!
-//! Folders are listed once, at their first use: anything written later is later than the given time too.
+//! Each folder is listed once, on first use: anything written after that is too new for the view anyway.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::Range;
@@ -22,7 +22,7 @@ use crate::store::{ObjectMeta, Store, StoreFuture};
 
 type Folder = BTreeMap<Key, ObjectVersion>;
 
-/// Shows a store as it was at a time.
+/// A read-only view of a store at a past time.
 #[derive(Clone, Debug)]
 pub struct PastStore {
     inner: Arc<dyn Store>,
@@ -32,7 +32,7 @@ pub struct PastStore {
 }
 
 impl PastStore {
-    /// Shows `inner` as at `time`, called `shown` in messages; `Unsupported` if it keeps no versions.
+    /// A view of `inner` at `time` (`shown` in messages); `Unsupported` if `inner` keeps no versions.
     pub fn new(inner: Arc<dyn Store>, time: Timestamp, shown: String) -> Result<Self, StoreError> {
         if inner.vault().is_none() {
             return Err(StoreError::Unsupported {
@@ -43,7 +43,7 @@ impl PastStore {
         Ok(Self { inner, time, shown, folders: Arc::default() })
     }
 
-    /// The objects that were below `folder`: all of them, one folder of the first level, or a single key.
+    /// The cached listing of `folder`, which is empty (everything), a top-level folder or a single key.
     async fn folder(&self, folder: &str) -> Result<Arc<OnceCell<Folder>>, StoreError> {
         let cell = {
             let mut folders = self.folders.lock().unwrap_or_else(PoisonError::into_inner);
@@ -106,7 +106,7 @@ fn meta(version: ObjectVersion) -> ObjectMeta {
 }
 
 impl Store for PastStore {
-    /// The present location, so that what is remembered about it (its fingerprint) also applies to its past.
+    /// The live store's location, so that the fingerprint remembered for it also applies to this view.
     fn location(&self) -> String {
         self.inner.location()
     }

@@ -37,7 +37,7 @@ fn file_url_path(rest: &str) -> Option<PathBuf> {
     (!path.contains(&0)).then(|| OsString::from_vec(path).into())
 }
 
-/// The bytes of a text with percent-encoding.
+/// Decodes percent-encoded text.
 pub fn percent_decode(text: &str) -> Option<Vec<u8>> {
     let mut decoded = Vec::with_capacity(text.len());
     let mut bytes = text.bytes();

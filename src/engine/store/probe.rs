@@ -16,7 +16,7 @@ pub enum Property {
     ReadAfterWrite,
     /// Ranged reads return exactly the requested bytes, and the end of an object is detected.
     Ranges,
-    /// An object is gone as soon as it is deleted, and deleting it again is no error.
+    /// An object is gone as soon as it is deleted, and deleting it again is not an error.
     Deletes,
     /// A second create of the same name is refused. The only property that a repository can do without.
     ExclusiveCreate,
@@ -44,7 +44,7 @@ pub struct Finding {
     pub fault: Option<&'static str>,
 }
 
-/// Tests every property in a new folder of `probe/`, which it removes. Errors say nothing about the store.
+/// Tests every property in a temporary folder below `probe/`. An error means the test was inconclusive.
 pub fn probe(client: &Client) -> Result<Vec<Finding>, StoreError> {
     let key = spare_key(client)?;
     let body: Bytes = (0..BODY_BYTES).map(|n| (n % 251) as u8).collect::<Vec<u8>>().into();
@@ -86,7 +86,7 @@ fn reads_after_writes(client: &Client, key: &Key, body: &Bytes) -> Result<Option
 
 fn ranges(client: &Client, key: &Key, body: &Bytes) -> Result<Option<&'static str>, StoreError> {
     for (from, to) in [(0, 1), (17, 4711), (BODY_BYTES - 1, BODY_BYTES)] {
-        // Both are at most the body's length.
+        // The casts are lossless: both offsets are within the body.
         if client.get_range(key, from..to)? != body[from as usize..to as usize] {
             return Ok(Some("a range differs from what was written"));
         }

@@ -12,7 +12,7 @@ pub fn mix(value: u64) -> u64 {
     value ^ (value >> 31)
 }
 
-/// `random` as a fraction: at least 0, less than 1. 53 bits: as many as a double holds exactly.
+/// Maps `random` to `0.0..1.0`, using the 53 bits that an `f64` holds exactly.
 pub fn fraction(random: u64) -> f64 {
     (random >> 11) as f64 / (1u64 << 53) as f64
 }

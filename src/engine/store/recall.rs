@@ -1,5 +1,5 @@
-//! Remembers small objects that were read and verified, for a run that looks at them again and again: on a
-//! distant store each costs a round trip. Only for objects that are never changed.
+//! Caches small, verified objects for runs that read them repeatedly, since each read from a remote store
+//! costs a round trip. Only suitable for immutable objects.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -9,27 +9,27 @@ use bytes::Bytes;
 use crate::store::client::Client;
 use crate::store::key::Key;
 
-/// Most bytes of objects that are remembered.
+/// Maximum total size of the cache.
 const MAX_BYTES: usize = 32 << 20;
 
 #[derive(Clone, Debug, Default)]
 pub struct Recall(Arc<Mutex<HashMap<Key, Bytes>>>);
 
 impl Client {
-    /// A client whose `get_verified` reads no small object twice.
+    /// A client whose `get_verified` caches small objects.
     pub fn remembering(&self) -> Client {
         let mut client = self.clone();
         client.recall = Some(Recall::default());
         client
     }
 
-    /// The object `key`, if it was remembered.
+    /// The object `key`, if it is cached.
     pub fn recall(&self, key: &Key) -> Option<Bytes> {
         let Recall(known) = self.recall.as_ref()?;
         known.lock().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
     }
 
-    /// Remembers `body`, which verifies, if this client does that.
+    /// Caches a verified `body`, if this client has a cache with enough room.
     pub fn remember(&self, key: &Key, body: &Bytes) {
         let Some(Recall(known)) = &self.recall else { return };
         let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);

@@ -1,4 +1,4 @@
-//! Fetches data again that does not verify.
+//! Refetches data that fails verification.
 //!
 //! Bytes can be damaged in transit or by one bad server of many; then another fetch returns them intact. Only
 //! data that is damaged every time is damaged in the store.
@@ -11,13 +11,13 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 
-/// How often unverifiable data is fetched again: if a tenth arrives damaged, one in ten thousand remains.
+/// Maximum refetches. If one read in ten arrives damaged, only one in ten thousand fails every time.
 pub const REFETCHES_MAX: u32 = 3;
 
-/// How often an object that cannot be verified is read until two readings in a row agree.
+/// Maximum rereads of an unverifiable object to get two consecutive reads that agree.
 const SETTLING_MAX: u32 = 8;
 
-/// The result of `read`, repeated while `is_damage` says that the data did not verify.
+/// Runs `read`, retrying errors that `is_damage` classifies as failed verification.
 pub fn with_refetch<T, E>(
     is_damage: impl Fn(&E) -> bool,
     mut read: impl FnMut() -> Result<T, E>,
@@ -31,15 +31,15 @@ pub fn with_refetch<T, E>(
     read()
 }
 
-/// Why an object that has to verify is not available.
+/// Why a verified read failed.
 #[derive(Debug)]
 pub enum Unread<E> {
     Store(StoreError),
-    /// No copy of it verifies.
+    /// No copy passes verification.
     Damaged(E),
 }
 
-/// Fetches and decodes `key`; if it does not verify, again, and then from a replica whose copy does.
+/// Fetches and decodes `key`. If verification fails, refetches, then tries every replica's copy.
 pub fn get_verified<T, E>(
     client: &Client,
     key: &Key,
@@ -64,7 +64,7 @@ pub fn get_verified<T, E>(
     read
 }
 
-/// The whole object, for callers that cannot verify it: read until two readings in a row agree.
+/// Reads the whole object until two consecutive reads agree, for callers that cannot verify it.
 pub fn get_settled(client: &Client, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
     let mut before = client.get_bounded(key, max_bytes)?;
     for _ in 0..SETTLING_MAX {

@@ -1,5 +1,5 @@
-//! The wrapper around every store behind a network: it enforces limits, gives up stalled operations, and
-//! repeats those that may succeed a little later.
+//! The wrapper around every remote store: enforces limits, times out stalled operations, and retries
+//! transient failures.
 //!
 //! Waits between attempts are exponential with full jitter: a random time between zero and a bound that
 //! doubles (Brooker 2015, "Exponential Backoff and Jitter", AWS Architecture Blog), so that not all clients
@@ -7,11 +7,12 @@
 //! store asks. A permanent error fails at once. Waiting for bandwidth or a connection does not count against
 //! time limits, and no connection is held between attempts.
 //!
-//! A write whose acknowledgement was lost is not a conflict: if an attempt is repeated after an unknown
-//! outcome and finds an object, the object is read back, and counts as success if it is the caller's own.
+//! A write whose acknowledgement was lost is not a conflict. If a retry finds an existing object, the object
+//! is read back, and the write succeeds if the contents match.
 //!
-//! A store that has never answered may be misspelt, so it is given up after half a minute, and after two
-//! seconds if it refuses connections. After three seconds the user is told what the program is waiting for.
+//! If a store has never answered, its address may be misspelt, so retries stop after half a minute, or after
+//! two seconds if it refuses connections. After three seconds the user is told what the program is waiting
+//! for.
 
 mod vault;
 
@@ -37,23 +38,23 @@ use crate::store::tuning::Tuning;
 use crate::store::vault::Vault;
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
-/// The longest pause that a store can ask for; a hostile one would ask for an endless one.
+/// Maximum pause that a store can request, so that a hostile store cannot stall the run forever.
 const AFTER_MAX: Duration = Duration::from_secs(120);
-/// The bound of a wait between attempts stops doubling here, as a multiple of the first.
+/// Cap on the back-off, as a multiple of the first wait.
 const WAIT_GROWTH_MAX: u32 = 200;
 /// How much longer the wait is after throttling.
 const THROTTLED_FACTOR: u32 = 10;
 /// At least this many attempts are made, however long each takes.
 const ATTEMPTS_MIN: u32 = 4;
-/// Most read-backs of a body that differs from the written one. It is believed once two in a row agree.
+/// Maximum read-backs of a write. A mismatch is believed once two consecutive reads agree.
 const READ_BACKS_MAX: u32 = 8;
 /// The speed below which a transfer counts as stalled.
 const SLOWEST_BYTES_PER_SECOND: u64 = 64 << 10;
-/// The time limit for reading a whole object allows for at most this many bytes.
+/// Cap on the size used to calculate a read's time limit.
 const READ_MAX_BYTES: u64 = 64 << 20;
-/// A listing takes many requests.
+/// Time limit multiplier for listings, which take many requests.
 const LISTING_FACTOR: u32 = 10;
-/// How long one attempt may take at a store that has never answered. Its first answer is small.
+/// Time limit per attempt until the store first answers. The first response is always small.
 const FIRST_ATTEMPT_MAX: Duration = Duration::from_secs(10);
 /// How long to retry a store that refuses connections and has never answered.
 const REFUSED_MAX: Duration = Duration::from_secs(2);
@@ -119,7 +120,7 @@ impl RemoteStore {
         Task { action, key: key.to_string(), sent_bytes: 0, limit }
     }
 
-    /// A task that receives at most `bytes`, a size that nobody has verified.
+    /// A read task. `bytes` is unverified, so it is capped when calculating the time limit.
     fn reading(&self, action: Action, key: &Key, bytes: u64) -> Task {
         self.task(action, key, bytes.min(READ_MAX_BYTES))
     }
@@ -134,7 +135,7 @@ impl RemoteStore {
         Tries { store: self, made: 1, began: self.clock.now() }
     }
 
-    /// Makes one attempt; `received` counts the bytes that it received.
+    /// Makes one attempt; `received` returns the size of the result in bytes.
     async fn attempt<T>(
         &self,
         task: &Task,
@@ -186,7 +187,7 @@ impl RemoteStore {
         }))
     }
 
-    /// Runs `work`, and tells the user what it waits for if the store has never answered and is silent.
+    /// Runs `work`, and notifies the user if the store's first answer is slow to arrive.
     fn tell_if_silent<'a, T: Send + 'a>(&'a self, mut work: StoreFuture<'a, T>) -> StoreFuture<'a, T> {
         if self.has_answered.load(Ordering::Relaxed) {
             return work;
@@ -202,7 +203,7 @@ impl RemoteStore {
         })
     }
 
-    /// Tells the user, once until the store answers again.
+    /// Notifies the user, at most once until the store answers again.
     fn tell(&self, text: impl FnOnce() -> String) {
         if let Some(notice) =
             self.tuning.notice.as_ref().filter(|_| !self.has_told.swap(true, Ordering::Relaxed))
@@ -249,7 +250,7 @@ impl RemoteStore {
         })
     }
 
-    /// Looks for an object in the listing, for credentials that may not read it. Its name is used only once.
+    /// Checks a write by listing, for credentials that cannot read. The key is unique, so its size suffices.
     async fn look_up(&self, key: &Key, size: u64) -> Result<Found, StoreError> {
         let listed = self.inner.list(&format!("{}/", key.split().0)).await?;
         Ok(match listed.iter().find(|meta| meta.key == *key) {
@@ -261,7 +262,7 @@ impl RemoteStore {
 }
 
 impl Tries<'_> {
-    /// How long the next attempt may take: less for the first answer of a store, which is small.
+    /// Time limit for the next attempt: shorter for small requests until the store first answers.
     fn limit(&self, task: &Task) -> Duration {
         if self.store.has_answered.load(Ordering::Relaxed) || task.sent_bytes > SLOWEST_BYTES_PER_SECOND {
             return task.limit;
@@ -312,7 +313,7 @@ impl Tries<'_> {
     }
 }
 
-/// How long to wait after attempt number `made` failed with `error`; `random` spreads the waits.
+/// How long to wait after attempt number `made` failed with `error`; `random` provides the jitter.
 fn wait(first: Duration, error: &StoreError, made: u32, random: u64) -> Duration {
     let growth = 2u32.saturating_pow(made.saturating_sub(1).min(31)).min(WAIT_GROWTH_MAX);
     let bound = first.saturating_mul(growth);
@@ -364,7 +365,7 @@ impl Store for RemoteStore {
                             return Ok(());
                         }
                         Found::Other => return Err(error),
-                        // It was deleted in between, so the outcome is still unknown.
+                        // The object was deleted before the read-back, so the outcome is still unknown.
                         Found::Nothing => error = doubted,
                     }
                 }
@@ -386,7 +387,7 @@ impl Store for RemoteStore {
         self.repeat(task, length, move || self.inner.get_bounded(key, max_bytes))
     }
 
-    /// An answer of the wrong length was truncated in transit.
+    /// Treats a response of the wrong length as truncated in transit, and retries.
     fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
         let wanted = range.end.saturating_sub(range.start);
         self.repeat(self.reading(Action::GetRange, key, wanted), length, move || {

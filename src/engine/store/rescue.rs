@@ -15,7 +15,7 @@ pub struct Rescued {
     pub is_everywhere: bool,
 }
 
-/// The copies of one object, as judged.
+/// The copies of one object, classified by verification result.
 #[derive(Default)]
 struct Seen {
     good: Option<Bytes>,
@@ -51,7 +51,7 @@ impl Client {
         is_good: &dyn Fn(&Bytes) -> bool,
         is_thorough: bool,
     ) -> Option<Seen> {
-        // Equal copies are judged once, because judging one decrypts a whole pack.
+        // Verify identical copies only once, because verifying decrypts a whole pack.
         let mut judged: Vec<(Bytes, bool)> = Vec::new();
         let mut is_good = |body: &Bytes| match judged.iter().find(|(one, _)| one == body) {
             Some((_, is_good)) => *is_good,
@@ -83,7 +83,7 @@ impl Client {
         Some(seen)
     }
 
-    /// Writes the good copy to the other replicas, or queues that.
+    /// Writes the good copy to the other replicas, or queues the repair.
     fn mend(&self, key: &Key, seen: Seen) -> Option<Rescued> {
         let good = seen.good?;
         let is_contested = seen.is_contested || (!seen.unseen.is_empty() && key.is_contested());
@@ -100,7 +100,7 @@ impl Client {
         Some(Rescued { body: good, is_everywhere })
     }
 
-    /// Passes every readable copy of `key` to `see`, one after the other, until that returns true.
+    /// Passes each readable copy of `key` to `see` in turn, until `see` returns true.
     pub fn each_copy(&self, key: &Key, max_bytes: u64, mut see: impl FnMut(Bytes) -> bool) {
         let count = self.store().replicas().map_or(0, |replicas| replicas.set().members().len());
         for at in 0..count {

@@ -1,8 +1,8 @@
-//! A reserve of space in a store that is a directory.
+//! Reserved disk space for a directory store.
 //!
-//! Garbage is deleted only after records say so, and on a full disk not even these few kilobytes can be
-//! written: nobody could free any space. So a file in `tmp/` is given up for them. Once there is room, there
-//! is a new one.
+//! Deleting garbage first requires writing a few kilobytes of records, so a full disk could never be freed. A
+//! reserve file in `tmp/` is therefore deleted to make room for those records, and recreated once there is
+//! space.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -17,27 +17,27 @@ use crate::sys::target::shared::Sharing;
 const NAME: &[u8] = b"reserve";
 /// Enough for the lists of 30,000 packs.
 const BYTES: usize = 1 << 20;
-/// No reserve is made with less free space than so many times its size: it would take what was just freed.
+/// Free space needed to create the reserve, as a multiple of its size, so it does not refill the disk.
 const ROOM: u64 = 4;
 
-/// Whether objects of this name may use the reserve: what has to be written before anything can be deleted.
+/// Whether `key` may use the reserve: true for records that must be written before anything is deleted.
 pub fn is_for(key: &Key) -> bool {
     ["epochs/", "decisions/", "keys/"].iter().any(|folder| key.as_str().starts_with(folder))
 }
 
-/// Gives the reserve up, if there is one.
+/// Deletes the reserve, if there is one.
 pub fn release(root: &Target) {
     let _ = root.dir(&[RESERVED_SEGMENT.as_bytes()]).and_then(|tmp| tmp.unlink(NAME));
 }
 
-/// Makes a reserve if there is none. The store is as good without it, so failures do not matter.
+/// Creates the reserve if it is missing. The store works without it, so failures are ignored.
 pub fn provide(root: &Target, location: &str, sharing: &Sharing) {
     let Ok(tmp) = root.dir(&[RESERVED_SEGMENT.as_bytes()]) else { return };
     let has_room = || space::free(Path::new(location)).is_ok_and(|free| free.bytes >= ROOM * BYTES as u64);
     if tmp.handle().stat_child(NAME).is_ok() || !has_room() {
         return;
     }
-    // Random, because some file systems store no zeros.
+    // Use random bytes, because some file systems allocate no space for zeros.
     let mut bytes = vec![0; BYTES];
     let Ok(mut file) = tmp.create_file(NAME) else { return };
     sharing.adopt(&file, false);

@@ -23,7 +23,7 @@ pub struct Tuning {
     pub attempt_limit: Duration,
     /// Attempts per operation, including the first.
     pub attempts: u32,
-    /// How long after the first attempt new ones may begin; the first few are always made.
+    /// No retry starts later than this after the first attempt, except the first few.
     pub retry_deadline: Duration,
     /// How long to retry a store that has never answered: it may be misspelled, or down.
     pub first_answer_limit: Duration,
@@ -33,7 +33,7 @@ pub struct Tuning {
     pub notice: Option<Notice>,
     /// Certificates to trust if the URL names none (AWS_CA_BUNDLE).
     pub ca_bundle: Option<PathBuf>,
-    /// Whether the proxy of the environment is used.
+    /// Whether to use the proxy set in the environment.
     pub uses_proxy: bool,
     pub counters: Arc<Counters>,
 }
@@ -58,7 +58,7 @@ impl Default for Tuning {
 }
 
 impl Tuning {
-    /// Adds the settings of the environment to the options of a URL.
+    /// Merges the environment's settings into the options parsed from a URL.
     pub fn complete(&self, mut options: S3Options) -> S3Options {
         options.ca_bundle = options.ca_bundle.or_else(|| self.ca_bundle.clone());
         options.uses_proxy = self.uses_proxy;
@@ -66,7 +66,7 @@ impl Tuning {
     }
 }
 
-/// Receives a line for the user.
+/// A callback that shows the user a one-line message.
 #[derive(Clone)]
 pub struct Notice(pub Arc<dyn Fn(&str) + Send + Sync>);
 

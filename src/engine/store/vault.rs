@@ -22,15 +22,15 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::{Store, StoreFuture};
 
-/// The longest retention that S3 has: a hundred years.
+/// The longest retention that S3 allows: a hundred years.
 const DURATION_MAX: Duration = Duration::from_secs(36_500 * 86_400);
 
-/// The rights needed to end a retention early.
+/// Determines who can end a retention period early.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum LockMode {
-    /// The right to bypass it, which none of our roles has.
+    /// Ending retention early needs the bypass permission, which none of our roles has.
     Governance,
-    /// Nobody can end it early: no right is enough.
+    /// Nobody can end retention early, whatever their permissions.
     Compliance,
 }
 
@@ -42,7 +42,7 @@ impl LockMode {
         }
     }
 
-    /// The mode called `word`; upper or lower case.
+    /// Parses a mode name, ignoring case.
     pub fn parse(word: &str) -> Option<Self> {
         let is = |mode: &LockMode| word.eq_ignore_ascii_case(mode.as_str());
         [LockMode::Governance, LockMode::Compliance].into_iter().find(is)
@@ -55,13 +55,14 @@ pub struct LockPolicy {
     pub mode: LockMode,
     /// How long an object is locked, counted from when it was written or last renewed.
     pub duration: Duration,
-    /// The remaining time at which a retention is renewed; less than `duration`. Each object is renewed once
-    /// in `duration - renew_below`, and with regular renewal a snapshot never has less than this left.
+    /// Retention is renewed when less than this remains; must be less than `duration`. Each object is renewed
+    /// once every `duration - renew_below`. With regular renewal, a snapshot always stays locked for at least
+    /// this long.
     pub renew_below: Duration,
 }
 
 impl LockPolicy {
-    /// A policy that renews locks when half of their time is left; the error says what is wrong with it.
+    /// A policy that renews locks halfway through `duration`. Fails if `duration` is out of range.
     pub fn new(mode: LockMode, duration: Duration) -> Result<Self, String> {
         if duration.is_zero() || duration > DURATION_MAX {
             return Err("`lock-for` must be more than 0 and at most 100 years".into());
@@ -95,7 +96,7 @@ pub fn is_locked_kind(key: &Key) -> bool {
     }
 }
 
-/// Until when one version cannot be deleted, and by whom.
+/// The lock mode and expiry time of one object version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Retention {
     pub mode: LockMode,
@@ -111,11 +112,11 @@ pub struct VersionId(pub String);
 pub struct ObjectVersion {
     pub key: Key,
     pub id: VersionId,
-    /// Its length in bytes; 0 for a marker.
+    /// Length in bytes; 0 for a marker.
     pub size: u64,
-    /// When it was written, by the store's clock; some stores record whole seconds.
+    /// When the version was written, by the store's clock; some stores record whole seconds.
     pub modified: Timestamp,
-    /// Whether a plain read returns it.
+    /// Whether this is the current version, which a plain read sees.
     pub is_latest: bool,
     pub is_marker: bool,
     /// The store's hash or tag of the contents, if known.
@@ -124,7 +125,7 @@ pub struct ObjectVersion {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Guard {
-    /// Whether it keeps versions; `None` if the store cannot tell.
+    /// Whether the bucket keeps versions; `None` if unknown.
     pub versioning: Option<bool>,
     pub object_lock: Option<bool>,
     /// The retention, in days, of new objects that are written without one.
@@ -135,12 +136,12 @@ pub struct Guard {
 pub trait Vault: Send + Sync + fmt::Debug {
     fn policy(&self) -> Option<LockPolicy>;
 
-    /// From now on, locks new objects as the repository's config says, or as the URL if that is stricter.
+    /// Locks new objects by the `policy` in the repository's config, or by the URL's if that is stricter.
     fn lock_as_recorded(&self, policy: LockPolicy);
 
     fn guard(&self) -> StoreFuture<'_, Guard>;
 
-    /// All versions and markers below `prefix`, by key, newest first. A complete key gives only its own.
+    /// All versions and markers below `prefix`, by key, newest first. A full key matches only itself.
     fn versions<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectVersion>>;
 
     /// One whole version, of at most `max_bytes`.
@@ -153,11 +154,11 @@ pub trait Vault: Send + Sync + fmt::Debug {
         range: Range<u64>,
     ) -> StoreFuture<'a, Bytes>;
 
-    /// The retention of a version, or of the one that a plain read returns; `None` if it has none.
+    /// The retention of version `id`, or else of the current version; `None` if it has none.
     fn retention<'a>(&'a self, key: &'a Key, id: Option<&'a VersionId>)
     -> StoreFuture<'a, Option<Retention>>;
 
-    /// Sets the retention of the version that a plain read returns. `Locked` if it has a longer one.
+    /// Sets the retention of the current version. `Locked` if its existing retention is longer.
     fn retain<'a>(&'a self, key: &'a Key, retention: Retention) -> StoreFuture<'a, ()>;
 
     /// Deletes one version or marker permanently. `Locked` if its retention forbids that.
@@ -167,7 +168,7 @@ pub trait Vault: Send + Sync + fmt::Debug {
     fn take_granted(&self) -> Vec<(Key, Retention)>;
 }
 
-/// Passes a request to the vault of `store`, for a wrapper around it; `Unsupported` if it has none.
+/// Lets a wrapper forward a request to the vault of `store`; `Unsupported` if there is no vault.
 pub fn on<'a, T: Send + 'a>(
     store: &'a dyn Store,
     ask: impl FnOnce(&'a dyn Vault) -> StoreFuture<'a, T>,

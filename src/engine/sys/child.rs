@@ -1,6 +1,6 @@
-//! Common parts for running other programs: their environment, how they ended, and their last output.
+//! Shared support for child processes: environment, exit status and captured output.
 //!
-//! `command` runs a program to its end, `dialogue` reads its output as it arrives.
+//! `command` runs a program to completion; `dialogue` streams its output.
 
 use std::ffi::OsString;
 use std::fmt;
@@ -15,14 +15,14 @@ use std::time::Duration;
 
 use crate::sys::error::show_path;
 
-/// Most bytes that are kept from the end of a program's output.
+/// Maximum bytes kept from the end of a program's output.
 pub(super) const TAIL_MAX_BYTES: usize = 16 << 10;
-/// How long to wait for output after a program has ended. If it leaves another one running in the background,
-/// that inherits the pipe, and must not block us.
+/// How long to wait for output after a program exits. A background process that it started may hold the pipe
+/// open, and must not block us.
 pub(super) const OUTPUT_GRACE: Duration = Duration::from_secs(1);
 
-/// Variables that contain access data for repositories and stores. Programs that run on behalf of a user,
-/// such as hooks and dumps, do not get them: their logs and what they start could contain them.
+/// Environment variables holding repository and store credentials. User programs, such as hooks and dumps, do
+/// not inherit them, because they could leak into logs or child processes.
 pub const SECRETS: &[&str] = &[
     "LIFEBOAT_PASSPHRASE",
     "LIFEBOAT_PASSPHRASE_COMMAND",
@@ -66,12 +66,11 @@ impl fmt::Display for Ending {
 pub struct Environment {
     pub directory: Option<PathBuf>,
     pub variables: Vec<(OsString, OsString)>,
-    /// Our variables that it does not get.
+    /// Variables that the program must not inherit.
     pub without: Vec<OsString>,
 }
 
 impl Environment {
-    /// Applies them to `command`.
     pub(super) fn apply(&self, command: &mut Command) {
         for name in &self.without {
             command.env_remove(name);
@@ -90,7 +89,7 @@ pub(super) enum End {
     Last,
 }
 
-/// The beginning or end of a stream, read by a separate thread, which may run longer than this object.
+/// The head or tail of a stream, captured by a thread that may outlive this value.
 #[derive(Debug)]
 pub(super) struct Kept {
     state: Arc<Mutex<(Vec<u8>, bool)>>,
@@ -123,9 +122,9 @@ impl Kept {
         Self { state, ended }
     }
 
-    /// Everything received so far, after a short wait, and whether there was more.
+    /// Waits briefly for the stream to end; returns the captured bytes and whether they were truncated.
     pub(super) fn bytes(self) -> (Vec<u8>, bool) {
-        // In either case, waiting longer is pointless.
+        // Continue whether the stream ended or the wait timed out.
         let _ = self.ended.recv_timeout(OUTPUT_GRACE);
         std::mem::take(&mut *lock(&self.state))
     }
@@ -155,7 +154,7 @@ fn keep(kept: &mut (Vec<u8>, bool), new: &[u8], max_bytes: usize, end: End) {
     }
 }
 
-/// The bytes stay valid even if a thread panicked.
+/// Ignores poisoning: the bytes stay valid even if a thread panicked.
 fn lock(state: &Mutex<(Vec<u8>, bool)>) -> std::sync::MutexGuard<'_, (Vec<u8>, bool)> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -6,7 +6,7 @@ use rustix::time::ClockId;
 
 use crate::base::time::{Clock, Timestamp};
 
-/// The time of day, and a monotonic time that includes sleep of the machine.
+/// Wall-clock time, and a monotonic clock that keeps counting during suspend.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SystemClock;
 

@@ -1,8 +1,8 @@
-//! Runs a program to its end, with input, a time limit, and its result.
+//! Runs a program to completion, with optional input and a time limit.
 //!
-//! It runs in its own process group. If it takes too long, or the run is interrupted, the whole group is
-//! asked to end (SIGTERM) and, after a grace period, killed (SIGKILL), including a shell's children.
-//! Background processes that remain after the program has ended are left alone, and not waited for.
+//! The program runs in its own process group. On a timeout or interrupt, the whole group, including a shell's
+//! children, gets SIGTERM and, after a grace period, SIGKILL. Background processes that outlive the program
+//! are left alone and not waited for.
 //!
 //! Left out: shells (callers use `sh -c`), and output that is read while the program runs (`dialogue`).
 
@@ -20,42 +20,41 @@ use crate::base::monitor::Interrupt;
 use crate::sys::child::{End, Ending, Environment, Kept, OUTPUT_GRACE, SECRETS};
 use crate::sys::error::{SysError, SysResult, show_path};
 
-/// Most bytes of standard output that are kept by default.
+/// Default maximum bytes of standard output to keep.
 pub const OUTPUT_MAX_BYTES: usize = 1 << 20;
 /// The time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(5);
-/// The longest and the shortest time between two checks of a running program.
+/// Minimum and maximum interval for polling a running program.
 const POLL: (Duration, Duration) = (Duration::from_millis(1), Duration::from_millis(20));
 
 /// A program to run, as data that can be shown before it runs.
 #[derive(Clone, Debug, Default)]
 pub struct Invocation {
-    /// The program, looked up in `PATH`, and its arguments.
+    /// The program, looked up in `PATH`.
     pub program: OsString,
-    /// See `program`.
     pub arguments: Vec<OsString>,
     /// Working directory and environment.
     pub environment: Environment,
     /// Start with an empty environment instead of ours.
     pub clean_environment: bool,
-    /// The ids of the user and group that it runs as, without supplementary groups; ours if none.
+    /// The uid and gid to run as, without supplementary groups; ours if `None`.
     pub user: Option<(u32, u32)>,
-    /// The time limit; none if it may run forever.
+    /// `None` lets the program run indefinitely.
     pub time_limit: Option<Duration>,
-    /// Most bytes of standard output to keep, `OUTPUT_MAX_BYTES` if none. The rest is read and discarded.
+    /// Maximum bytes of standard output to keep (default `OUTPUT_MAX_BYTES`). The rest is discarded.
     pub output_max_bytes: Option<usize>,
-    /// It writes directly to our standard output and error, and nothing is kept.
+    /// The program inherits our standard output and error, so nothing is captured.
     pub is_in_sight: bool,
 }
 
 pub enum Input<'a> {
     Nothing,
     Bytes(&'a [u8]),
-    /// Everything that can be read from this. A read error ends the program, and is returned.
+    /// Streams input from a reader. A read error kills the program and is returned.
     Stream(&'a mut (dyn Read + Send)),
 }
 
-/// Why a program was ended by us.
+/// Why we terminated a program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cut {
     TimedOut,
@@ -67,26 +66,26 @@ pub enum Cut {
 pub struct Finished {
     pub ending: Ending,
     pub cut: Option<Cut>,
-    /// The beginning of its standard output, up to the limit.
+    /// The start of standard output, up to the limit.
     pub stdout: Vec<u8>,
     pub is_stdout_cut: bool,
-    /// The end of its standard error, escaped for display.
+    /// The end of standard error, escaped for display.
     pub stderr_tail: String,
     pub elapsed: Duration,
 }
 
 impl Finished {
-    /// Whether it exited with status 0.
+    /// Whether the program exited with status 0, without a timeout or interrupt.
     pub fn is_success(&self) -> bool {
         self.cut.is_none() && self.ending.is_success()
     }
 
-    /// Its standard output as text; invalid UTF-8 is replaced.
+    /// Standard output as text; invalid UTF-8 is replaced.
     pub fn text(&self) -> String {
         String::from_utf8_lossy(&self.stdout).into_owned()
     }
 
-    /// The result in words that follow the program's name: "exited with status 3: no such table".
+    /// The result as a phrase to follow the program's name: "exited with status 3: no such table".
     pub fn describe(&self) -> String {
         let what = match self.cut {
             Some(Cut::TimedOut) => {
@@ -130,7 +129,7 @@ impl Invocation {
         self
     }
 
-    /// Removes the variables with access data for repositories and stores: for programs that users configure.
+    /// Removes repository and store credentials from the environment, for user-configured programs.
     pub fn without_secrets(mut self) -> Self {
         self.environment.without.extend(SECRETS.iter().map(OsString::from));
         self
@@ -142,8 +141,8 @@ impl Invocation {
         words.map(|word| quote(word)).collect::<Vec<_>>().join(" ")
     }
 
-    /// Runs it to its end. It is an error if the program cannot be started or its input cannot be read; a
-    /// program that failed is not an error, but a result.
+    /// Runs the program to completion. Fails if it cannot be started or its input cannot be read. An
+    /// unsuccessful exit is reported in the result, not as an error.
     pub fn run(&self, input: Input<'_>, interrupt: Option<&Interrupt>) -> SysResult<Finished> {
         let failed = |error| SysError::new("run", self.program.as_bytes(), error);
         let begun = Instant::now();
@@ -188,7 +187,7 @@ impl Invocation {
         command
     }
 
-    /// Waits for the end; ends the program itself if the time is over.
+    /// Waits for the program to exit, terminating it on a timeout or interrupt.
     fn wait(
         &self,
         child: &mut Child,
@@ -206,8 +205,8 @@ impl Invocation {
                     thread::sleep(POLL.0);
                 }
                 if cut.is_some() || !is_fed() {
-                    // Kills remaining processes of the group, or one that keeps our pipe open without
-                    // reading. If there is no such group, nothing is left to do.
+                    // Kill what is left of the group, which may be holding the input pipe open without
+                    // reading. An error means the group is already gone.
                     let _ = kill_process_group(group, Signal::KILL);
                 }
                 return Ok((Ending::of(status), cut.map(|(cut, _)| cut)));
@@ -215,7 +214,7 @@ impl Invocation {
             match cut {
                 None if interrupt.is_some_and(Interrupt::is_set) => {
                     cut = Some((Cut::Interrupted, Instant::now()));
-                    // It may just have ended; the next check will show.
+                    // Fails if the program has just exited, which the next poll will detect.
                     let _ = kill_process_group(group, Signal::TERM);
                 }
                 None if self.time_limit.is_some_and(|limit| begun.elapsed() >= limit) => {
@@ -248,7 +247,7 @@ fn feed(stdin: Option<ChildStdin>, input: Input<'_>, group: Pid) -> io::Result<(
                     Ok(count) => count,
                     Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
                     Err(error) => {
-                        // Killed before its input ends, which it would take for complete.
+                        // Kill the program before closing the pipe, or it would treat the input as complete.
                         let _ = kill_process_group(group, Signal::KILL);
                         return Err(error);
                     }

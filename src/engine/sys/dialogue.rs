@@ -1,9 +1,9 @@
 //! A program whose output is read while it runs.
 //!
-//! Its output is a stream that only ends normally if the program succeeded. If the program fails, takes too
-//! long or is interrupted, reading fails with the end of the program's standard error. So incomplete output
-//! never looks complete. Like `command::Invocation::run`, it runs in its own process group, which is ended
-//! with it.
+//! The output stream ends normally only if the program succeeded, so truncated output never looks complete.
+//! If the program fails, reading returns an error with the tail of its standard error. A timeout or interrupt
+//! is a read error too. As with `command::Invocation::run`, the program runs in its own process group, which
+//! is terminated as a whole.
 
 use std::fs::File;
 use std::io::{self, Read, Write};
@@ -25,9 +25,8 @@ use crate::sys::error::{SysError, SysResult};
 const LOOK: Duration = Duration::from_millis(200);
 /// The time between SIGTERM and SIGKILL.
 const GRACE: Duration = Duration::from_secs(5);
-/// As above, after an interrupt, when the user is waiting for the program to end.
+/// The shorter grace period after an interrupt, when the user is waiting.
 const INTERRUPTED_GRACE: Duration = Duration::from_secs(1);
-/// The longest line.
 const LINE_MAX_BYTES: usize = 16 << 20;
 /// Bytes read at a time.
 const READ_BYTES: usize = 64 << 10;
@@ -73,7 +72,7 @@ impl Dialogue {
         })
     }
 
-    /// Starts it without input.
+    /// Starts the program with its standard input closed.
     pub fn listen(invocation: &Invocation, interrupt: &Interrupt) -> SysResult<Self> {
         let mut dialogue = Self::start(invocation, interrupt)?;
         dialogue.hang_up();
@@ -83,7 +82,7 @@ impl Dialogue {
     pub fn say(&mut self, text: &str) -> io::Result<()> {
         let Some(stdin) = &mut self.stdin else { return Err(io::Error::other("it no longer listens")) };
         match stdin.write_all(text.as_bytes()).and_then(|()| stdin.flush()) {
-            // It has ended; its standard error says why, not our broken pipe.
+            // The program has exited. Report its standard error rather than the broken pipe.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Err(self.untimely_end()),
             other => other,
         }
@@ -93,7 +92,7 @@ impl Dialogue {
         self.stdin = None;
     }
 
-    /// The next line of its output, without the line feed; the end of the output is an error.
+    /// The next output line, without the line feed. End of output is an error.
     pub fn line(&mut self) -> io::Result<String> {
         let mut searched = self.at;
         loop {
@@ -119,13 +118,13 @@ impl Dialogue {
         }
     }
 
-    /// Waits for the end of a program whose remaining output is not needed; its failure is an error.
+    /// Discards the remaining output and waits for the program to exit. Fails if the program did.
     pub fn finish(mut self) -> io::Result<()> {
         self.hang_up();
         io::copy(&mut self, &mut io::sink()).map(drop)
     }
 
-    /// The end of its standard error; complete after its output has been read to the end.
+    /// The tail of standard error; complete once standard output has been read to the end.
     pub fn last_words(&mut self) -> String {
         self.tail.take().map(Kept::text).unwrap_or_default()
     }
@@ -159,7 +158,7 @@ impl Dialogue {
         })
     }
 
-    /// Waits for the end; any result but success is an error.
+    /// Waits for the program to exit; any result but success is an error.
     fn end(&mut self) -> io::Result<()> {
         self.hang_up();
         let ending = match self.ending {
@@ -173,7 +172,7 @@ impl Dialogue {
         if ending.is_success() { Ok(()) } else { Err(self.failure(&ending.to_string())) }
     }
 
-    /// Waits for the program to end, until the time limit. Its output has ended, so that is probably soon.
+    /// Polls until the program exits or times out. Its output has ended, so the wait is usually short.
     fn wait(&mut self) -> io::Result<Ending> {
         loop {
             if let Some(status) = self.child.try_wait()? {
@@ -212,7 +211,7 @@ fn is_readable(from: BorrowedFd<'_>, interrupt: &Interrupt) -> io::Result<bool> 
         return Err(io::Error::other("interrupted"));
     }
     let mut fds = [PollFd::from_borrowed_fd(from, PollFlags::IN)];
-    // It is less than a second, so it fits.
+    // `LOOK` is under a second, so it fits in `tv_nsec`.
     let limit = rustix::time::Timespec { tv_sec: 0, tv_nsec: LOOK.subsec_nanos().into() };
     match poll(&mut fds, Some(&limit)) {
         Ok(ready) => Ok(ready > 0),
@@ -250,7 +249,7 @@ impl Drop for Dialogue {
         }
         self.stdin = None;
         let group = Pid::from_child(&self.child);
-        // Fails only if it has ended already.
+        // Fails only if the group has already exited.
         let _ = kill_process_group(group, Signal::TERM);
         let asked = Instant::now();
         let grace = if self.interrupt.is_set() { INTERRUPTED_GRACE } else { GRACE };

@@ -29,7 +29,7 @@ pub struct DirHandle(Arc<Inner>);
 struct Inner {
     fd: OwnedFd,
     place: Place,
-    /// Locked while names are read: the position belongs to the handle. True if it may have moved.
+    /// Guards the descriptor's shared read position. True if it needs rewinding.
     reading: Mutex<bool>,
 }
 
@@ -37,9 +37,9 @@ struct Inner {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Name {
     pub name: Vec<u8>,
-    /// Its kind, if the file system provides it without a stat.
+    /// The file type, if the file system provides it without a stat.
     pub kind: Option<FileKind>,
-    /// Inode number; that of the covered directory at a mount point.
+    /// Inode number. At a mount point, this is the inode of the directory hidden by the mount.
     pub ino: u64,
 }
 
@@ -47,11 +47,11 @@ pub struct Name {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listed {
     pub name: Vec<u8>,
-    /// Its metadata at the time of the scan.
+    /// Metadata at the time of the scan.
     pub stat: Stat,
 }
 
-/// A directory as one scan found it.
+/// The result of scanning a directory.
 #[derive(Debug, Default)]
 pub struct Listing {
     /// Entries that could be examined, sorted by name.
@@ -64,11 +64,11 @@ pub struct Listing {
 #[derive(Debug)]
 pub struct Unseen {
     pub name: Vec<u8>,
-    /// Its kind, if the directory itself provides it.
+    /// The file type, if the directory entry provides it.
     pub kind: Option<FileKind>,
     /// Inode number, as in [`Name`].
     pub ino: u64,
-    /// Why not; "not found" means that it vanished in the meantime.
+    /// Why the stat failed; "not found" means that the entry vanished during the scan.
     pub error: io::Error,
 }
 
@@ -80,7 +80,7 @@ impl DirHandle {
         Ok(Self::from_fd(fd, Place::root(bytes)))
     }
 
-    /// Opens a directory on the way to the user's. Names can be looked up even if it cannot be read.
+    /// Opens an ancestor of the user's directory. Lookups work even without read permission.
     pub fn open_way(path: &Path) -> SysResult<Self> {
         match Self::open_root(path) {
             Err(error) if error.is_denied() => {
@@ -137,7 +137,7 @@ impl DirHandle {
         Stat::of_fd(self).map_err(|error| SysError::new("look at", self.path(), error))
     }
 
-    /// Whether the file system is implemented by a program (FUSE): its inode numbers may be invented.
+    /// Whether this is a FUSE file system, whose inode numbers may be synthetic.
     pub fn is_served_by_program(&self) -> bool {
         /// `FUSE_SUPER_MAGIC` (include/uapi/linux/magic.h).
         const FUSE: u64 = 0x6573_5546;
@@ -203,7 +203,7 @@ impl DirHandle {
             result => result,
         };
         match fd {
-            // Someone holds a lease on the file, which opening without waiting does not break.
+            // Another process holds a lease on the file. Retry in blocking mode to wait for its release.
             Err(Errno::WOULDBLOCK) if Stat::of_child(self, name)?.kind == FileKind::File => {
                 Ok(open(flags - OFlags::NONBLOCK)?.into())
             }

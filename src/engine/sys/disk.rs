@@ -30,7 +30,7 @@ pub struct Disk {
     pub serial: Option<String>,
     pub model: Option<String>,
     pub is_read_only: bool,
-    /// For a loop device, the file.
+    /// The backing file of a loop device.
     pub backing_file: Option<PathBuf>,
     pub partitions: Vec<String>,
 }
@@ -97,7 +97,7 @@ fn read(path: &Path) -> Option<String> {
 }
 
 impl Disk {
-    /// Whether it is a loop device for the file `path`. Links in `path` are resolved, as the kernel does.
+    /// Whether this is a loop device for the file `path`. Resolves links in `path`, as the kernel does.
     pub fn is_backed_by(&self, path: &Path) -> bool {
         let plain = fs::canonicalize(path).unwrap_or_else(|_| path.to_owned());
         self.backing_file.as_ref() == Some(&plain)
@@ -113,7 +113,7 @@ impl Disk {
         }
     }
 
-    /// Its users, as far as we can see: mount points, swap, arrays and volumes on it, and what uses those.
+    /// Describes the disk's visible uses, direct or indirect: mounts, swap, arrays and volumes.
     pub fn users(&self) -> Vec<String> {
         let class = Path::new("/sys/class/block");
         let mounts = Mounts::of_system().unwrap_or_default();
@@ -134,7 +134,7 @@ impl Disk {
     }
 }
 
-/// Adds `name`, its partitions, and what is made of them, each once; `is_made` says that it is such a one.
+/// Collects `name`, its partitions and the devices stacked on them. `is_made` marks a stacked device.
 fn rise(class: &Path, name: &str, is_made: bool, found: &mut Vec<(String, bool)>) {
     if found.iter().any(|(known, _)| known == name) {
         return;
@@ -156,8 +156,8 @@ fn rise(class: &Path, name: &str, is_made: bool, found: &mut Vec<(String, bool)>
     }
 }
 
-/// The names of the disks on which `path`, or the nearest existing directory above it, is stored, through
-/// volumes, arrays and loop devices. Empty for file systems in memory or on a network.
+/// The names of the disks that store `path` or its nearest existing ancestor, traced through volumes, arrays
+/// and loop devices. Empty for in-memory and network file systems.
 pub fn disks_beneath(path: &Path) -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     let there = path.ancestors().find_map(|path| Some((path, fs::metadata(path).ok()?)));
@@ -167,7 +167,7 @@ pub fn disks_beneath(path: &Path) -> BTreeSet<String> {
     found
 }
 
-/// The sysfs directory of the device with this number, or of the one that a file system was mounted from.
+/// The sysfs directory of device `number` or, for an anonymous device, of the mount source of `path`.
 fn device_directory(number: u64, path: &Path) -> Option<PathBuf> {
     let (major, minor) = (rustix::fs::major(number), rustix::fs::minor(number));
     if major != 0 {

@@ -1,6 +1,6 @@
 //! The only error type of this floor: the failed operation, its object, and the system's message.
 //!
-//! Paths are bytes, displayed without loss, and without control characters for a terminal or a log.
+//! Paths are bytes. They are displayed losslessly, with control characters escaped for terminals and logs.
 
 use std::fmt::Write as _;
 use std::io;
@@ -9,11 +9,11 @@ use std::path::Path;
 
 use crate::base::error_kind::ErrorKind;
 
-/// A failed operation of the operating system.
+/// A failed operating system call.
 #[derive(Debug, thiserror::Error)]
 #[error("cannot {op} {}", show_path(.path))]
 pub struct SysError {
-    /// The operation, in words that follow "cannot": "open", "set the owner of".
+    /// The operation, as a phrase to follow "cannot": "open", "set the owner of".
     pub op: &'static str,
     /// The path's bytes, or the name of something that is not a file.
     pub path: Vec<u8>,
@@ -42,12 +42,10 @@ impl SysError {
         self.source.kind()
     }
 
-    /// Whether the object does not exist, or no longer does.
     pub fn is_not_found(&self) -> bool {
         self.source.kind() == io::ErrorKind::NotFound
     }
 
-    /// Whether a permission is missing.
     pub fn is_denied(&self) -> bool {
         self.source.kind() == io::ErrorKind::PermissionDenied
     }
@@ -58,8 +56,8 @@ impl SysError {
     }
 }
 
-/// `path` for display: text is unchanged; control characters, backslashes and invalid UTF-8 as `\xNN`, `\n`,
-/// `\t`, `\r` and `\\`, so that two different paths never look alike.
+/// Formats `path` for display. Control characters, backslashes and invalid UTF-8 are escaped as `\xNN`, `\n`,
+/// `\t`, `\r` or `\\`, so that two different paths never look alike.
 pub fn show_path(path: &[u8]) -> String {
     let mut shown = String::with_capacity(path.len());
     for chunk in path.utf8_chunks() {

@@ -16,7 +16,7 @@ use crate::sys::error::{SysError, SysResult, show_path};
 /// The largest file that is kept in memory if it cannot be copied.
 const MEMORY_MAX_BYTES: u64 = 512 << 20;
 
-/// Replaces `path` by a file with these bytes (mode 0600). After a crash, it is the old or the new one.
+/// Replaces `path` with these bytes (mode 0600). A crash leaves either the old or the new file.
 pub fn atomic_write(path: &Path, bytes: &[u8]) -> SysResult<()> {
     atomic_write_with(path, |file| file.write_all(bytes))
 }
@@ -27,22 +27,22 @@ pub fn atomic_write_with(path: &Path, fill: impl FnOnce(&mut File) -> io::Result
     sync_dir(parent_of(path))
 }
 
-/// Replaces a file that can be recreated: after a power cut, it may be incomplete.
+/// Replaces a file without syncing. Only for files that can be recreated after a power cut.
 pub fn atomic_replace(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> SysResult<()> {
     let (mut file, draft) = create_draft(path).map_err(|error| SysError::at("write", path, error))?;
     fill(&mut file).and_then(|()| fs::rename(&draft, path)).map_err(|error| {
-        // The draft is useless; the first error is reported.
+        // Best-effort clean-up; the original error is reported.
         let _ = fs::remove_file(&draft);
         SysError::at("write", path, error)
     })
 }
 
-/// Creates the file `path` (mode 0600), which must not exist. An incomplete file is removed again.
+/// Creates the file `path` (mode 0600), which must not exist. Removes it if the write fails.
 pub fn create_private(path: &Path, bytes: &[u8]) -> SysResult<()> {
     let failed = |error| SysError::at("create", path, error);
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).map_err(failed)?;
     if let Err(error) = file.write_all(bytes).and_then(|()| file.sync_all()) {
-        // Created by us a moment ago, and useless; the first error is reported.
+        // Best-effort clean-up of the file just created; the original error is reported.
         let _ = fs::remove_file(path);
         return Err(failed(error));
     }
@@ -82,20 +82,21 @@ fn create_draft(path: &Path) -> io::Result<(File, PathBuf)> {
     }
     loop {
         let number = COUNTER.fetch_add(1, Ordering::Relaxed);
-        // Short, because the file's own name may already have 255 bytes.
+        // Not derived from the file's own name, which may already be 255 bytes long.
         let name = format!(".lifeboat-{}-{number}.tmp", std::process::id());
         let draft = parent_of(path).join(name);
         match OpenOptions::new().write(true).create_new(true).mode(0o600).open(&draft) {
             Ok(file) => return Ok((file, draft)),
-            // Left by a crashed process with the same number.
+            // Left by a crashed process with the same pid.
             Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {}
             Err(error) => return Err(error),
         }
     }
 }
 
-/// Creates the directory `path` and its parents, for the owner only. An existing one keeps its mode (it may
-/// be `/tmp`), but it must belong to us, and no part of its path may have been created by another user.
+/// Creates the directory `path` and its parents, private to the owner. Existing directories, such as `/tmp`,
+/// keep their mode. `path` must belong to us and not be world-writable, and no component may have been
+/// planted by another user.
 pub fn create_private_dir(path: &Path) -> SysResult<()> {
     let make = || {
         let mut way = PathBuf::new();
@@ -113,8 +114,8 @@ pub fn create_private_dir(path: &Path) -> SysResult<()> {
     make().map_err(|error| SysError::at("use the private directory", path, error))
 }
 
-/// Creates the directory `way` if it is missing; returns whether every user may write to it. `is_open` says
-/// whether that is so for its parent: then the directory must belong to us or root.
+/// Creates the directory `way` if it is missing; returns whether it is world-writable. If its parent is
+/// world-writable (`is_open`), `way` must belong to us or root.
 fn enter(way: &Path, is_open: bool) -> io::Result<bool> {
     let found = match fs::symlink_metadata(way) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => {
@@ -143,7 +144,7 @@ fn is_trusted(uid: u32) -> bool {
     [0, rustix::process::geteuid().as_raw()].contains(&uid)
 }
 
-/// Opens one of our own files: a regular one that belongs to us or root, and no other user may write.
+/// Opens one of our own files. It must be regular, owned by us or root, and not writable by others.
 pub fn open_own(path: &Path) -> SysResult<File> {
     open_trusted(path).map_err(|error| SysError::at("open", path, error))
 }
@@ -181,7 +182,7 @@ pub fn absolute(path: impl AsRef<Path>) -> PathBuf {
     std::path::absolute(&path).unwrap_or_else(|_| path.as_ref().to_owned())
 }
 
-/// Removes the file `path`; it is no error if there is none.
+/// Removes the file `path`. A missing file is not an error.
 pub fn remove_if_present(path: &Path) -> SysResult<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != io::ErrorKind::NotFound => Err(SysError::at("remove", path, error)),
@@ -226,7 +227,7 @@ impl Mapped {
         Ok(Self::Memory(bytes))
     }
 
-    /// Gives back the memory of what was read so far; reading it again maps it again.
+    /// Releases the pages read so far; they are faulted in again on the next access.
     pub fn release(&self) {
         if let Self::File(map) = self {
             // SAFETY: the mapping is shared and read-only, so its bytes come from the copy again, unchanged.
@@ -235,7 +236,7 @@ impl Mapped {
     }
 }
 
-/// A copy of `file`, whose path is `path`, on the same file system and without a name.
+/// An unlinked copy of `file`, on the same file system as its `path`.
 fn unnamed_copy(file: &mut File, path: &Path) -> io::Result<File> {
     let (_, draft) = create_draft(path)?;
     let copy = OpenOptions::new().read(true).write(true).open(&draft);

@@ -6,25 +6,25 @@ use std::path::{Path, PathBuf};
 
 use crate::sys::process;
 
-/// Device and inode of a file. Its path may be another one for a process in a container.
+/// A file's device and inode. Paths cannot be compared, because they differ inside containers.
 pub type Identity = (u64, u64);
 
 pub struct Holder {
     pub process: u32,
     /// The kernel's name of the program, at most 15 characters.
     pub program: String,
-    /// Its working directory.
+    /// The process's working directory.
     pub directory: Option<Identity>,
-    /// Regular files that it has open for writing, except its standard streams.
+    /// Regular files that the process has open for writing, except its standard streams.
     pub files: Vec<Identity>,
 }
 
-/// The identity of the file at `path`, behind links.
+/// The identity of the file at `path`, following links.
 pub fn identity(path: impl AsRef<Path>) -> Option<Identity> {
     fs::metadata(path).ok().map(|stat| (stat.dev(), stat.ino()))
 }
 
-/// All other processes, with the files of those that this process may look at.
+/// All other processes, with their open files where we have permission to see them.
 pub fn holders() -> Vec<Holder> {
     let own = process::id();
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
@@ -43,7 +43,7 @@ fn holder(process: u32) -> Holder {
             .unwrap_or_default()
             .lines()
             .find_map(|line| Some(line.strip_prefix("flags:")?.trim().to_owned()));
-        // In octal; the last two bits are the mode, of which 0 is reading.
+        // The flags are octal. The low two bits are the access mode, where 0 is read-only.
         flags.is_none_or(|flags| !flags.ends_with(['0', '4']))
     };
     let open = open.filter(writes);
@@ -56,7 +56,7 @@ fn holder(process: u32) -> Holder {
     }
 }
 
-/// The system's service to which the process belongs, by systemd's control groups.
+/// The systemd service that the process belongs to, according to its control group.
 pub fn service(process: u32) -> Option<String> {
     let groups = fs::read_to_string(format!("/proc/{process}/cgroup")).ok()?;
     let unit = groups.lines().find_map(|line| line.split_once(":/system.slice/"))?.1;

@@ -34,7 +34,7 @@ pub struct HttpOptions {
     pub connect_limit: Duration,
     /// Time limit for the whole request.
     pub total_limit: Duration,
-    /// Most bytes that are read of a response's body.
+    /// Maximum bytes read from a response body.
     pub answer_max_bytes: usize,
     /// A file of certificates (PEM) to trust in addition to the machine's.
     pub ca_file: Option<PathBuf>,
@@ -85,7 +85,7 @@ impl HttpRequest {
 }
 
 impl fmt::Debug for HttpRequest {
-    /// Everything else may be secret.
+    /// Shows only the method and origin, because everything else may be secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "HttpRequest({} {}/…)", self.method, place_of(&self.url))
     }
@@ -97,9 +97,9 @@ pub struct HttpAnswer {
     pub status: u16,
     /// Names in lower case, and values.
     pub headers: Vec<(String, String)>,
-    /// The part received, within the limit.
+    /// The body as far as it was received, up to the size limit.
     pub body: Vec<u8>,
-    /// Whether the body was longer, or the connection was lost.
+    /// Whether the body was truncated by the size limit or a lost connection.
     pub is_cut: bool,
 }
 
@@ -192,7 +192,7 @@ pub struct HttpClient {
 }
 
 impl fmt::Debug for HttpClient {
-    /// A proxy's URL may contain a password.
+    /// Shows no fields, because the proxy URL may contain a password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("HttpClient")
     }
@@ -372,7 +372,7 @@ fn tls_fault(error: &Error) -> Option<String> {
     })
 }
 
-/// The last of the connectors: from here on, the server may have received something.
+/// The last connector in the chain. Records the point after which the server may have received data.
 #[derive(Debug)]
 struct Noting(Arc<AtomicBool>);
 
@@ -385,7 +385,7 @@ impl<T: Transport> Connector<T> for Noting {
     }
 }
 
-/// The system's resolver, with errors that can be distinguished from those of connections.
+/// Wraps the system resolver so that DNS errors can be told apart from connection errors.
 #[derive(Debug, Default)]
 struct Names(DefaultResolver);
 

@@ -1,12 +1,12 @@
-//! A run's intentions and results, line by line: to resume after a crash, and to prove what happened.
+//! Logs a run's intentions and results, to allow resuming after a crash and to prove what happened.
 //!
-//! Each line is one JSON object: its number, the hash of the line before it, the time, a body, and a hash
-//! over all of that. `append` returns once the line is durable. An incomplete last line after a crash was
-//! never acknowledged, and is removed when the journal is opened again. Any other contradiction is tampering
-//! or damage, and is reported with its line number. Somebody who can write the file could also recompute all
-//! hashes or remove lines from its end, so records of runs are signed as well (`repo::evidence`).
+//! Each line is one JSON object: a sequence number, the previous line's hash, the time, a body, and a hash of
+//! all those fields. `append` returns once the line is durable. An incomplete last line after a crash was
+//! never acknowledged, and is removed when the journal is reopened. Any other inconsistency is tampering or
+//! damage, and is reported with its line number. Anyone who can write the file could recompute the hashes or
+//! truncate it, so run records are signed as well (`repo::evidence`).
 //!
-//! Left out: the meaning of the bodies.
+//! Bodies are opaque to this module.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{Read as _, Seek as _, SeekFrom, Write as _};
@@ -32,7 +32,7 @@ const HASH_FIELD_BYTES: usize = HASH_FIELD.len() + 2 * HASH_BYTES + 2;
 
 type Hash = [u8; HASH_BYTES];
 
-/// A journal open for writing, locked for other processes.
+/// A journal open for writing, locked against other processes.
 #[derive(Debug)]
 pub struct Journal {
     file: File,
@@ -47,7 +47,7 @@ pub struct Journal {
 
 #[derive(Clone, Debug)]
 pub struct Record {
-    /// Its number, from 0.
+    /// Zero-based sequence number.
     pub sequence: u64,
     pub time: Timestamp,
     pub body: Box<RawValue>,
@@ -63,7 +63,7 @@ impl Record {
 #[derive(Clone, Debug)]
 pub struct Contents {
     pub records: Vec<Record>,
-    /// The hash of the last line, which covers all of them; if there is none, the initial hash of the chain.
+    /// The last line's hash, which covers the whole journal; the chain's initial hash if it is empty.
     pub head: [u8; HASH_BYTES],
     /// Length of an incomplete last line, which was never acknowledged.
     pub cut_bytes: u64,
@@ -73,7 +73,6 @@ pub struct Contents {
 
 #[derive(Debug, thiserror::Error)]
 pub enum JournalError {
-    /// Another process is writing it.
     #[error("the journal {} is being written by another process", shown(path))]
     Busy { path: PathBuf },
     /// A line was changed.
@@ -162,7 +161,7 @@ impl Journal {
         let prev = hex::encode(&self.last);
         let unhashed = Unhashed { seq: self.next, prev: &prev, time, body };
         let mut line = serde_json::to_vec(&unhashed).map_err(|error| refused(error.to_string()))?;
-        // The object's closing brace follows the hash.
+        // Remove the closing brace, which is added back after the hash.
         line.pop();
         let hash = *blake3::hash(&line).as_bytes();
         line.extend_from_slice(format!("{HASH_FIELD}{}\"}}\n", hex::encode(&hash)).as_bytes());
@@ -180,7 +179,7 @@ impl Journal {
         Ok(self.next - 1)
     }
 
-    /// The hash of the last line, which covers all of them.
+    /// The last line's hash, which covers the whole journal.
     pub fn head(&self) -> [u8; HASH_BYTES] {
         self.last
     }

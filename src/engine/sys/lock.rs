@@ -1,4 +1,4 @@
-//! Allows one run of a job at a time on this machine: an advisory lock that ends with its holder.
+//! An advisory lock that allows one run of a job at a time on this machine, released on process exit.
 //!
 //! The repository itself needs no lock; this only prevents two runs of one job from doing the same work.
 
@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use crate::base::error_kind::ErrorKind;
 use crate::sys::error::{SysError, show_path};
 
-/// Most bytes that are read from a lock file: a process number and a line feed.
+/// Maximum bytes read from a lock file, which holds a pid and a line feed.
 const HOLDER_MAX_BYTES: u64 = 32;
 
 /// A lock that is held until this is dropped, or the process ends.
@@ -25,14 +25,14 @@ pub enum LockError {
     #[error("{} is locked by {}", show_path(path.as_os_str().as_encoded_bytes()), holder(*.pid))]
     Busy {
         path: PathBuf,
-        /// The process that holds it, if known.
+        /// The process holding the lock, if known.
         pid: Option<u32>,
     },
     #[error(transparent)]
     Sys(SysError),
 }
 
-/// The holder of a lock in words, if known: "process 4711".
+/// Describes a lock's holder for messages: "process 4711".
 pub fn holder(pid: Option<u32>) -> String {
     pid.map_or_else(|| "another process".to_owned(), |pid| format!("process {pid}"))
 }
@@ -47,8 +47,8 @@ impl LockError {
 }
 
 impl Lock {
-    /// Takes the lock `path`, or immediately returns its holder. The file is never removed, because two
-    /// processes could then lock two files with the same name.
+    /// Takes the lock `path`, or fails immediately with the holder's pid. The file is never removed, because
+    /// two processes could then lock different files with the same name.
     pub fn acquire(path: &Path) -> Result<Self, LockError> {
         let failed = |error| LockError::Sys(SysError::at("lock", path, error));
         let mut file = OpenOptions::new()
@@ -70,7 +70,7 @@ impl Lock {
             }
             Err(TryLockError::Error(error)) => return Err(failed(error)),
         }
-        // Only for information: the lock also works if this fails, as on a full disk.
+        // The pid is only informational: the lock works even if this write fails, as on a full disk.
         let _ = file
             .set_len(0)
             .and_then(|()| file.rewind())
@@ -79,7 +79,7 @@ impl Lock {
     }
 }
 
-/// Takes the lock `path`, and waits while another process holds it: for short operations.
+/// Takes the lock `path`, waiting while another process holds it. Meant for short operations.
 pub fn acquire_waiting(path: &Path) -> Result<Lock, LockError> {
     let failed = |error| LockError::Sys(SysError::at("lock", path, error));
     let mut options = OpenOptions::new();

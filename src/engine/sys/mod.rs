@@ -1,9 +1,9 @@
 //! Floor 1: the only interface to the operating system: files, metadata, processes, signals, clocks.
 //!
-//! Everything that reads or writes a tree works on directory handles and single names, never on joined paths.
-//! So paths beyond `PATH_MAX`, names that are not text, and links that somebody swaps in at the same time do
-//! no harm: a name is looked up in exactly the directory that was opened, and links are never followed.
-//! `unsafe` is allowed only on this floor.
+//! Everything that reads or writes a tree uses directory handles and single names, never joined paths. A name
+//! is looked up in exactly the directory that was opened, and links are never followed. Paths beyond
+//! `PATH_MAX`, non-UTF-8 names and symlink races are therefore harmless. `unsafe` is allowed only on this
+//! floor.
 //!
 //! Left out: the parallel walk, excludes, and decisions about what to keep or overwrite.
 //!

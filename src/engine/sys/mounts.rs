@@ -22,10 +22,10 @@ pub fn can_mount(kind: &str) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mount {
     pub point: PathBuf,
-    /// The device's numbers, as `major:minor`; a file system on several devices has its own.
+    /// The device number as `major:minor`. A multi-device file system has a number of its own.
     pub device: String,
     pub kind: String,
-    /// The device, or a name that replaces it.
+    /// The device path, or a placeholder name such as `tmpfs`.
     pub source: String,
 }
 
@@ -55,7 +55,7 @@ impl Mounts {
         Self(text.split(|byte| *byte == b'\n').filter_map(mount).collect())
     }
 
-    /// The mount that contains `path`: the last one at the longest mount point.
+    /// The mount that contains `path`: the most recent mount at the longest matching mount point.
     pub fn of(&self, path: &Path) -> Option<&Mount> {
         let all = self.0.iter().filter(|mount| path.starts_with(&mount.point));
         all.max_by_key(|mount| mount.point.as_os_str().len())
@@ -74,7 +74,7 @@ impl Mounts {
         found
     }
 
-    /// The mount points of the device with these numbers.
+    /// The mount points of `device`, given as `major:minor`.
     pub fn points_of<'m>(&'m self, device: &str) -> impl Iterator<Item = &'m Path> {
         self.0.iter().filter(move |mount| mount.device == device).map(|mount| mount.point.as_path())
     }
@@ -85,8 +85,8 @@ impl Mounts {
 }
 
 impl Mount {
-    /// Makes everything written to it durable. A mount that is gone, or a FUSE mount that only its owner can
-    /// access, has received nothing from us.
+    /// Syncs the mounted file system. Ignores a vanished mount or another user's private FUSE mount, since we
+    /// have written nothing there.
     pub fn sync(&self) -> SysResult<()> {
         match sync_file_system(&self.point) {
             Err(error) if error.is_not_found() || error.is_denied() && self.is_of_a_program() => Ok(()),
@@ -94,12 +94,12 @@ impl Mount {
         }
     }
 
-    /// Whether it is on a local device.
+    /// Whether the mount is backed by a local device.
     fn is_local(&self) -> bool {
         self.source.starts_with("/dev/") && !self.is_of_a_program() || self.kind == "zfs"
     }
 
-    /// Whether it is implemented by a program (FUSE); one on a device has the type `fuseblk`.
+    /// Whether this is a FUSE mount. Device-backed ones have the type `fuseblk` and do not count.
     fn is_of_a_program(&self) -> bool {
         self.kind == "fuse" || self.kind.starts_with("fuse.")
     }

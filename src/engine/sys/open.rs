@@ -25,7 +25,7 @@ pub fn child(dir: BorrowedFd<'_>, name: &[u8]) -> io::Result<OwnedFd> {
         result => result,
     };
     match opened {
-        // The system returns the same error for a link that must not be followed.
+        // The kernel also reports `NOTDIR` for an unfollowed link; turn that into `LOOP`.
         Err(Errno::NOTDIR) if Stat::of_child(dir, name)?.kind == FileKind::Symlink => Err(Errno::LOOP.into()),
         result => Ok(result?),
     }
@@ -60,7 +60,7 @@ pub fn below(dir: BorrowedFd<'_>, names: &[&[u8]]) -> io::Result<OwnedFd> {
 
 fn beneath(dir: BorrowedFd<'_>, step: &[u8]) -> Result<OwnedFd, Errno> {
     let resolve = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS | ResolveFlags::NO_MAGICLINKS;
-    // In addition to NO_SYMLINKS, NOFOLLOW would only make a link at the end look like a file.
+    // No NOFOLLOW: on top of NO_SYMLINKS, it would only make a final link look like a file.
     rustix::fs::openat2(dir, step, OPEN_DIR, Mode::empty(), resolve)
 }
 
@@ -72,7 +72,7 @@ fn one_by_one(dir: BorrowedFd<'_>, names: &[&[u8]]) -> io::Result<OwnedFd> {
     Ok(reached)
 }
 
-/// As many of the leading `names` as fit into one call, joined, and their number, which is at least one.
+/// Joins as many leading `names` as fit in one call (at least one); returns the path and the count.
 fn join_step(names: &[&[u8]]) -> (Vec<u8>, usize) {
     let mut step = names[0].to_vec();
     let mut count = 1;
@@ -109,13 +109,13 @@ pub fn on_the_way(path: &[u8]) -> io::Result<OwnedFd> {
     Ok(rustix::fs::openat(CWD, path, flags, Mode::empty())?)
 }
 
-/// Continues to `step` below `dir`, following links: for paths that the user named.
+/// Opens `step` below `dir`, following links. Only for paths that the user named.
 pub fn step_into(dir: &OwnedFd, step: &[u8]) -> Result<OwnedFd, Errno> {
     let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::CLOEXEC;
     rustix::fs::openat(dir, step, flags, Mode::empty())
 }
 
-/// Reopens a directory that was opened only for looking up names, for reading.
+/// Reopens a lookup-only (`O_PATH`) directory for reading.
 pub fn for_reading(dir: &OwnedFd) -> io::Result<OwnedFd> {
     Ok(rustix::fs::openat(dir, c".", OPEN_DIR, Mode::empty())?)
 }

@@ -10,7 +10,7 @@ const PATIENCE: Duration = Duration::from_secs(60);
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(5);
 
-/// Calls `open`, and repeats it while the system has no free descriptor.
+/// Calls `open`, retrying while the system has no free descriptor.
 pub fn patiently<T>(mut open: impl FnMut() -> SysResult<T>) -> SysResult<T> {
     let mut waited = Duration::ZERO;
     loop {

@@ -12,7 +12,7 @@ pub fn host_name() -> String {
     rustix::system::uname().nodename().to_string_lossy().into_owned()
 }
 
-/// An id that changes with every start of the machine; `None` if the system has none.
+/// An id that changes with every boot; `None` if the system has none.
 pub fn boot_id() -> Option<String> {
     let text = fs::read_to_string("/proc/sys/kernel/random/boot_id").ok()?;
     Some(text.trim().to_owned()).filter(|id| !id.is_empty())
@@ -22,7 +22,7 @@ pub fn id() -> u32 {
     std::process::id()
 }
 
-/// Whether a process with this number exists on this machine now.
+/// Whether a process with this pid currently exists.
 pub fn is_alive(pid: u32) -> bool {
     let Some(pid) = i32::try_from(pid).ok().and_then(rustix::process::Pid::from_raw) else {
         return false;
@@ -38,12 +38,12 @@ pub fn own_ids() -> (u32, u32) {
     (rustix::process::geteuid().as_raw(), rustix::process::getegid().as_raw())
 }
 
-/// The processors available to this process, according to control groups too; at least 1.
+/// The number of processors available, taking cgroup limits into account; at least 1.
 pub fn cpus() -> usize {
     thread::available_parallelism().map_or(1, NonZero::get)
 }
 
-/// Runs `other` on a separate thread while `own` runs, because a distant store answers slowly.
+/// Runs `other` on a separate thread while `own` runs, to overlap waits for a remote store.
 pub fn beside<A: Send, B>(other: impl Fn() -> A + Sync, own: impl FnOnce() -> B) -> (A, B) {
     thread::scope(|scope| {
         let started = thread::Builder::new().spawn_scoped(scope, &other);
@@ -63,7 +63,7 @@ pub fn cpu_seconds() -> f64 {
     time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
 }
 
-/// The most memory that this process has used at any time, if the system tells.
+/// Peak resident memory of this process, if the system reports it.
 pub fn peak_memory_bytes() -> Option<u64> {
     let status = fs::read_to_string("/proc/self/status").ok()?;
     let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:"))?;
@@ -80,7 +80,7 @@ pub fn raise_open_files_limit() -> u64 {
     }
 }
 
-/// Disables core dumps, because memory contains keys. Programs that this one starts may enable them again.
+/// Disables core dumps, because memory contains keys. Child processes may re-enable them.
 pub fn forbid_core_dumps() {
     let present = rustix::process::getrlimit(Resource::Core);
     // Lowering a limit is always allowed.

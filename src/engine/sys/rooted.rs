@@ -1,7 +1,7 @@
 //! Reads files below a directory as if it were `/`: links, including absolute ones, stay below it.
 //!
-//! This is for reading the files of another system (a chroot, a mounted disk) without leaving it, and for
-//! files of unknown kind: only regular files are read, never a FIFO that would block, or more than requested.
+//! Used to read another system's files (a chroot, a mounted disk) without escaping from it. Also safe for
+//! files of unknown type: reads are bounded and limited to regular files, so a FIFO cannot block.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -27,7 +27,7 @@ pub struct ReadFile {
     pub bytes: Vec<u8>,
     pub is_cut: bool,
     pub mode: u32,
-    /// The ids of its owner and group.
+    /// The file's uid and gid.
     pub owner: (u32, u32),
 }
 
@@ -39,7 +39,7 @@ impl Rooted {
         Ok(Self { path: path.to_owned(), root })
     }
 
-    /// Whether it is the root of this process.
+    /// Whether this is the process's own root directory.
     pub fn is_own_root(&self) -> bool {
         let same = |stat: Stat| Stat::of_fd(&self.root).is_ok_and(|own| own.is_same_file(&stat));
         rustix::fs::openat(CWD, "/", OFlags::PATH | OFlags::CLOEXEC, Mode::empty())
@@ -109,7 +109,7 @@ impl Rooted {
         // Linux returns EAGAIN if a name was moved during the look-up.
         let mut tries = 0;
         loop {
-            // `/proc` has links that are not paths; if the root is `/`, no special handling is needed.
+            // The real `/` needs no confinement, and a plain open also follows the magic links in `/proc`.
             let result = if self.path == Path::new("/") {
                 rustix::fs::openat(CWD, path, flags, Mode::empty())
             } else {

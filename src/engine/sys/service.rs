@@ -1,6 +1,6 @@
-//! Notifies systemd that a service is ready, alive, and what it is doing (sd_notify(3)).
+//! Sends readiness, keep-alive and status notifications to systemd (sd_notify(3)).
 //!
-//! Without a socket, nothing is sent, and errors do not affect the work.
+//! Nothing is sent without a socket. Errors are ignored.
 
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::ffi::OsStrExt as _;
@@ -42,7 +42,7 @@ impl Service {
         self.say("WATCHDOG=1");
     }
 
-    /// Reports the present work, in one line.
+    /// Reports the current activity in one line.
     pub fn status(&self, line: &str) {
         self.say(&format!("STATUS={}", line.replace('\n', " ")));
     }

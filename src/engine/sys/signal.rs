@@ -1,4 +1,4 @@
-//! Handles signals that ask the program to end: the first ends it cleanly, a second Ctrl-C at once.
+//! Handles termination signals: the first starts a clean shutdown, and a second Ctrl-C exits immediately.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read};
@@ -15,14 +15,14 @@ use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use crate::base::monitor::Interrupt;
 use crate::sys::error::{SysError, SysResult};
 
-/// The first flag that signals set in this process, for signals that came just before reading began.
+/// The first flag passed to [`watch`], so that a read notices signals that arrived before it began.
 static WATCHED: OnceLock<Interrupt> = OnceLock::new();
 
 /// True until [`watch`] is called. Until then, signals end the process directly.
 static UNWATCHED: OnceLock<Arc<AtomicBool>> = OnceLock::new();
 
-/// Until [`watch`] is called, SIGTERM and SIGHUP end the process with this exit status, as for other
-/// commands; a shell reports a SIGINT as 130 itself.
+/// Until [`watch`] is called, makes SIGTERM and SIGHUP exit with `status`, as other interrupted commands do.
+/// SIGINT needs no handler, because the shell reports it as 130.
 pub fn end_with(status: u8) -> io::Result<()> {
     let unwatched = UNWATCHED.get_or_init(|| Arc::new(AtomicBool::new(true)));
     for signal in [SIGTERM, SIGHUP] {
@@ -42,11 +42,11 @@ pub fn watch(interrupt: &Interrupt) -> SysResult<()> {
         if is_ignored(signal).map_err(failed)? {
             continue;
         }
-        // Set first, so that no signal is lost while the others are registered.
+        // Register this handler first, so that no signal is lost while the others are added.
         signal_hook::flag::register(signal, interrupt.flag()).map_err(failed)?;
         if signal == SIGINT {
             let interrupted_once = Arc::new(AtomicBool::new(false));
-            // In this order: the first SIGINT finds the flag unset, and sets it.
+            // The order matters: the first SIGINT must find the flag unset before setting it.
             signal_hook::flag::register_conditional_default(SIGINT, Arc::clone(&interrupted_once))
                 .and_then(|_| signal_hook::flag::register(SIGINT, interrupted_once))
                 .map_err(failed)?;
@@ -79,8 +79,8 @@ extern "C" fn postpone(signal: libc::c_int) {
     POSTPONED.store(signal, Ordering::SeqCst);
 }
 
-/// While it exists, signals that ask the process to end are postponed. It is for moments in which the process
-/// must not be killed, for example while a terminal does not show typed text.
+/// A guard that postpones termination signals until it is dropped. Used when the process must not be killed,
+/// for example while terminal echo is off.
 #[derive(Debug)]
 struct Postponed {
     before: Vec<(i32, libc::sigaction)>,
@@ -107,24 +107,24 @@ impl Postponed {
 impl Drop for Postponed {
     fn drop(&mut self) {
         for (signal, before) in &self.before {
-            // This action was in force before, so the system takes it.
+            // Cannot fail: this action was installed before.
             let _ = set_action(*signal, before);
         }
         let signal = POSTPONED.swap(0, Ordering::SeqCst);
         if signal != 0 {
-            // It only fails for invalid signal numbers.
+            // Fails only for an invalid signal number.
             let _ = signal_hook::low_level::raise(signal);
         }
     }
 }
 
-/// The kind of error that a read returns after a signal. After `Interrupted`, callers would read again.
+/// The error kind that a read returns after a signal. Not `Interrupted`, which callers would retry.
 pub const ASKED_TO_END: io::ErrorKind = io::ErrorKind::ConnectionAborted;
 /// The longest time between two checks for a signal.
 const LOOK: Timespec = Timespec { tv_sec: 0, tv_nsec: 200_000_000 };
 
-/// Reads from people, programs or pipes that may be silent for long, until a signal asks the process to end.
-/// Reading then returns an error of kind [`ASKED_TO_END`], and the signal takes effect when this is dropped.
+/// A reader for input that may block for a long time, such as a terminal or pipe. A termination signal makes
+/// reads fail with [`ASKED_TO_END`], and takes effect when the reader is dropped.
 #[derive(Debug)]
 pub struct UntilSignal<R> {
     input: R,
@@ -167,7 +167,7 @@ impl<R: Read + AsFd> Read for UntilSignal<R> {
 }
 
 fn set_action(signal: i32, action: &libc::sigaction) -> io::Result<()> {
-    // SAFETY: `action` is the system's for this signal, or that with a handler that only stores a number.
+    // SAFETY: `action` came from the system, at most with a new handler that only stores an atomic.
     match unsafe { libc::sigaction(signal, action, std::ptr::null_mut()) } {
         0 => Ok(()),
         _ => Err(io::Error::last_os_error()),

@@ -1,7 +1,7 @@
 //! Metadata of a file, without opening it.
 //!
-//! Uses one `statx` per file for everything that a backup stores. If the kernel or a sandbox does not support
-//! `statx`, an older call is used, without creation time and mount.
+//! One `statx` per file provides everything that a backup stores. If the kernel or a sandbox does not support
+//! `statx`, falls back to `fstatat`, which lacks the creation time and mount id.
 
 use std::io;
 use std::os::fd::AsFd;
@@ -64,7 +64,7 @@ pub struct Stat {
     /// Major and minor number of a device node; zeros for everything else.
     pub rdev: (u32, u32),
     pub nlink: u32,
-    /// The id of its mount, if the kernel provides it (bind mounts share a device).
+    /// The mount id, if the kernel provides it. Distinguishes bind mounts, which share a device.
     pub mount_id: Option<u64>,
     /// `STATX_ATTR_*` bits: immutable, append-only, nodump, mount root and others.
     pub attributes: u64,
@@ -149,7 +149,7 @@ impl Stat {
         self.dev == other.dev && self.ino == other.ino && self.kind == other.kind
     }
 
-    /// Whether `other` is on the same mount; compares devices if the kernel does not provide mounts.
+    /// Whether `other` is on the same mount; compares devices if the kernel provides no mount ids.
     pub fn is_same_mount(&self, other: &Stat) -> bool {
         match (self.mount_id, other.mount_id) {
             (Some(one), Some(two)) => one == two,
@@ -157,12 +157,12 @@ impl Stat {
         }
     }
 
-    /// Whether something is mounted there; false before Linux 5.8, which does not tell.
+    /// Whether this is a mount point. Always false before Linux 5.8, which does not report it.
     pub fn is_mount_root(&self) -> bool {
         self.attributes & StatxAttributes::MOUNT_ROOT.bits() != 0
     }
 
-    /// Whether it takes less space than its length, so that it may have holes.
+    /// Whether the file occupies less space than its length, and so may have holes.
     pub fn may_have_holes(&self) -> bool {
         self.kind == FileKind::File && self.blocks512.saturating_mul(512) < self.size
     }

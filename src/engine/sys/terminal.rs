@@ -1,4 +1,4 @@
-//! The terminal: whether there is one, its width, and reading a passphrase without showing it.
+//! Terminal detection, terminal width and passphrase prompts.
 
 use std::fs::{File, OpenOptions};
 use std::io::{self, IsTerminal as _, Read, Write as _};
@@ -29,15 +29,15 @@ pub fn width_columns() -> Option<usize> {
         .or_else(|| of(rustix::termios::tcgetwinsize(io::stderr())))
 }
 
-/// Asks on the controlling terminal, whatever the standard streams are, and reads a line without showing it.
-/// Ctrl-C and end of input return errors of kind `Interrupted` and `UnexpectedEof`.
+/// Prompts on the controlling terminal, bypassing the standard streams, and reads a line without echo. Ctrl-C
+/// returns an `Interrupted` error, and end of input an `UnexpectedEof` error.
 pub fn read_passphrase(prompt: &str) -> SysResult<SecretText> {
     let failed = |error| SysError::new("read a passphrase from", *b"/dev/tty", error);
     let terminal = OpenOptions::new().read(true).write(true).open("/dev/tty").map_err(failed)?;
     read_unseen(&terminal, prompt).map_err(failed)
 }
 
-/// Asks on the controlling terminal, whatever the standard streams are, and reads a line that is shown.
+/// Prompts on the controlling terminal, bypassing the standard streams, and reads a line with echo.
 pub fn read_answer(prompt: &str) -> SysResult<String> {
     let failed = |error| SysError::new("read an answer from", *b"/dev/tty", error);
     let terminal = OpenOptions::new().read(true).write(true).open("/dev/tty").map_err(failed)?;
@@ -50,7 +50,7 @@ fn read_unseen(terminal: &File, prompt: &str) -> io::Result<SecretText> {
     let mut out = terminal;
     // Dropped after `unseen`, so that the terminal is restored before a signal ends the process.
     let mut typed = UntilSignal::new(terminal)?;
-    // Started before the prompt, because it discards earlier input: an answer to the prompt must not be lost.
+    // Turn echo off before prompting: the switch discards pending input, which could lose the answer.
     let unseen = Unseen::start(terminal)?;
     out.write_all(prompt.as_bytes())?;
     let line = read_line(&mut typed);
@@ -59,8 +59,8 @@ fn read_unseen(terminal: &File, prompt: &str) -> io::Result<SecretText> {
     line
 }
 
-/// While this exists, the terminal returns single bytes and shows none. Ctrl-C arrives as a byte and not as a
-/// signal, so that the terminal is always restored.
+/// A guard that turns off echo and line buffering. Ctrl-C arrives as a byte rather than a signal, so that the
+/// terminal is always restored.
 struct Unseen<'a> {
     terminal: &'a File,
     before: Termios,
@@ -85,7 +85,7 @@ impl Drop for Unseen<'_> {
     }
 }
 
-/// Reads up to the end of the line, and supports the keys for editing.
+/// Reads one line, handling backspace and Ctrl-U.
 fn read_line(mut input: impl Read) -> io::Result<SecretText> {
     const INTERRUPT: u8 = 3;
     const END: u8 = 4;

@@ -1,10 +1,10 @@
-//! A separate process that undoes something at a deadline, even if this one dies.
+//! A separate process that runs clean-up commands by a deadline, even if this process dies.
 //!
-//! It is this program, started again with [`WORD`] as its only argument, in its own process group and
-//! ignoring requests to end. It holds the other end of a pipe. When we tell it to, when we die (the pipe
-//! closes, even after SIGKILL), or when the deadline is over, it runs its commands once, and reports the
-//! result. No other process runs them, so they never run twice at the same time. Only something that kills
-//! both processes, such as killing the whole control group, can prevent it.
+//! The watchdog is this executable, started with [`WORD`] as its only argument. It has its own process group,
+//! ignores termination signals, and is connected to us by a pipe. It runs its commands once and reports the
+//! result: when we ask, when we die (the pipe closes, even after SIGKILL), or when the deadline passes. Only
+//! the watchdog runs the commands, so they never run twice concurrently. They are skipped only if both
+//! processes are killed, for example with the whole control group.
 
 use std::ffi::OsString;
 use std::io::{self, BufRead, BufReader, Write};
@@ -33,7 +33,7 @@ const ORDER_MAX_BYTES: u64 = 1 << 20;
 pub struct Order {
     /// Time until the deadline, from now.
     pub deadline: Duration,
-    /// Commands for `sh -c`, in order. One that fails is retried, and does not prevent the next from running.
+    /// Commands for `sh -c`, in order. A failing command is retried, and does not stop later ones.
     pub commands: Vec<String>,
     pub variables: Vec<(String, String)>,
     /// Time limit for each command.
@@ -44,7 +44,7 @@ pub struct Order {
 #[serde(rename_all = "lowercase")]
 pub enum Cause {
     Asked,
-    /// This process has died.
+    /// The parent process died.
     Orphaned,
     Deadline,
 }
@@ -52,11 +52,11 @@ pub enum Cause {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Report {
     pub cause: Cause,
-    /// Failures, as sentences; empty if everything succeeded.
+    /// Human-readable failure messages; empty if everything succeeded.
     pub failures: Vec<String>,
 }
 
-/// Our side of the watchdog. Dropping it makes the watchdog act at once, and waits for that.
+/// A handle to the watchdog. Dropping it triggers the commands and waits for them to finish.
 #[derive(Debug)]
 pub struct Watchdog {
     child: Child,
@@ -65,10 +65,10 @@ pub struct Watchdog {
 }
 
 impl Watchdog {
-    /// Starts it; it is ready when this returns.
+    /// Starts the watchdog and waits until it is armed.
     pub fn arm(order: &Order) -> SysResult<Self> {
         let failed = |error| SysError::new("start", *b"the watchdog", error);
-        // Works even if the program's file was replaced or deleted since the start.
+        // Works even if the executable has been replaced or deleted since we started.
         let mut command = Command::new("/proc/self/exe");
         command.arg(WORD).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
         for name in SECRETS {
@@ -95,10 +95,10 @@ impl Watchdog {
         }
     }
 
-    /// Makes it act, unless it has done so already, and returns the result.
+    /// Triggers the watchdog, unless it has already fired, and returns its report.
     pub fn act(mut self) -> io::Result<Report> {
         if let Some(mut ask) = self.ask.take() {
-            // If it has already acted, it no longer reads.
+            // The write may fail if the watchdog has already fired.
             let _ = ask.write_all(b"act\n").and_then(|()| ask.flush());
             let line = self.answer();
             drop(ask);
@@ -112,16 +112,16 @@ impl Watchdog {
 impl Drop for Watchdog {
     fn drop(&mut self) {
         if self.ask.take().is_some() {
-            // It notices that this object is gone, and acts; the result can no longer be reported.
+            // Closing the pipe triggers the watchdog. `drop` has no way to report the result.
             let _ = self.answer();
             let _ = self.child.wait();
         }
     }
 }
 
-/// Runs the process that was started with [`WORD`], and returns its exit status.
+/// Entry point of the watchdog process, started with [`WORD`]. Returns its exit status.
 pub fn watch() -> u8 {
-    // Requests to end are received, but ignored.
+    // Catch and ignore termination signals.
     let _ = signal::watch(&Interrupt::default());
     match serve() {
         Ok(()) => 0,
@@ -144,7 +144,7 @@ fn serve() -> io::Result<()> {
     out.write_all(&answer).and_then(|()| out.flush())
 }
 
-/// Waits for the first event that makes it act.
+/// Waits for a request, the parent's death or the deadline, whichever comes first.
 fn wait(input: &mut BufReader<io::Stdin>, deadline: Instant) -> io::Result<Cause> {
     loop {
         let left = deadline.saturating_duration_since(Instant::now());
@@ -152,7 +152,7 @@ fn wait(input: &mut BufReader<io::Stdin>, deadline: Instant) -> io::Result<Cause
             return Ok(Cause::Deadline);
         }
         let step = left.min(Duration::from_secs(3600));
-        // Both fit: at most an hour, and less than a second.
+        // Both casts are lossless: `step` is at most an hour.
         let limit = rustix::time::Timespec { tv_sec: step.as_secs() as _, tv_nsec: step.subsec_nanos() as _ };
         let mut fds = [PollFd::new(input.get_ref(), PollFlags::IN)];
         match poll(&mut fds, Some(&limit)) {

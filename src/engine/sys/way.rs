@@ -25,12 +25,12 @@ use crate::sys::path::Place;
 use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
 
-/// Links followed in one path; the same bound as the kernel's.
+/// Maximum links followed in one path, as in the kernel.
 const LINKS_MAX: usize = 40;
 
 enum Step {
     Name(Vec<u8>),
-    /// The end of the path of a link that belongs to this user.
+    /// Ends the resolution of a link owned by this uid, who must also own the directory reached.
     EndOfLinkOf(u32),
 }
 
@@ -45,7 +45,7 @@ pub fn follow(target: &DirHandle, names: &[&[u8]]) -> SysResult<DirHandle> {
 struct Way<'a> {
     target: &'a DirHandle,
     is_own_root: bool,
-    /// The directories below the target that have been passed.
+    /// The stack of directories entered below the target.
     reached: Vec<OwnedFd>,
     left: Vec<Step>,
     links: usize,

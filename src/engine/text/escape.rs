@@ -1,7 +1,7 @@
 //! Escapes untrusted names, so that they cannot send commands to a terminal.
 //!
-//! A file's name may contain escape sequences, line feeds and characters that change the writing direction:
-//! printed raw, it could rewrite the screen or look like another name. Everything shown to people is escaped
+//! A file name may contain escape sequences, line feeds and characters that change the writing direction:
+//! printed raw, it could rewrite the screen or look like another name. All human-readable output is escaped
 //! here; `--json` has the exact names instead.
 
 use std::borrow::Cow;
@@ -9,17 +9,17 @@ use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::os::unix::ffi::OsStrExt;
 
-/// One line: controls, line ends and direction marks become `\n`, `\x1b`, `\u{202e}`.
+/// Escapes control characters, line breaks and direction marks: `\x1b`, `\n`, `\u{202e}`.
 pub fn text(raw: &str) -> Cow<'_, str> {
     escape(raw, false)
 }
 
-/// Like [`text`], but keeps line feeds and tabs: for messages of several lines.
+/// Like [`text`], but keeps line feeds and tabs, for multi-line messages.
 pub fn lines(raw: &str) -> Cow<'_, str> {
     escape(raw, true)
 }
 
-/// A name of any bytes; invalid UTF-8 becomes `\xff`.
+/// Escapes arbitrary bytes; invalid UTF-8 is shown in the form `\xff`.
 pub fn bytes(raw: &[u8]) -> String {
     let mut shown = String::with_capacity(raw.len());
     for chunk in raw.utf8_chunks() {
@@ -32,7 +32,7 @@ pub fn bytes(raw: &[u8]) -> String {
     shown
 }
 
-/// A word for a command line that people may copy: quoted if a shell would change its meaning.
+/// Quotes a word if necessary, so that users can paste it into a shell.
 pub fn shell(raw: &str) -> String {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
     if !raw.is_empty() && raw.chars().all(is_plain) {
@@ -78,7 +78,7 @@ fn escape(raw: &str, keep_lines: bool) -> Cow<'_, str> {
     Cow::Owned(shown)
 }
 
-/// Controls (C0, DEL, C1), separators of lines and paragraphs, and direction marks (UAX 9).
+/// Control characters (C0, DEL, C1), line and paragraph separators, and direction marks (UAX 9).
 fn is_unsafe(c: char) -> bool {
     let marks = matches!(c, '\u{061c}' | '\u{200b}'..='\u{200f}' | '\u{2060}'..='\u{2069}' | '\u{feff}');
     c.is_control() || marks || matches!(c, '\u{2028}'..='\u{202e}')

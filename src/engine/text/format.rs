@@ -1,4 +1,4 @@
-//! Formats numbers, sizes and times for people.
+//! Human-readable numbers, sizes and times.
 //!
 //! Sizes are in units of 1024 with their proper names (IEC 80000-13). Exact numbers are for `--json`.
 
@@ -37,7 +37,7 @@ pub fn count(number: u64) -> String {
     shown
 }
 
-/// A count of things, with the word in the right form: `1 file`, `2 files`.
+/// A count with a singular or plural noun: `1 file`, `2 files`.
 pub fn counted(number: u64, one: &str, many: &str) -> String {
     format!("{} {}", count(number), if number == 1 { one } else { many })
 }
@@ -54,7 +54,7 @@ pub fn duration(duration: Duration) -> String {
     }
 }
 
-/// Like [`duration`], for a number of seconds that may come from a file.
+/// Like [`duration`], but clamps `seconds`, which may come from a file.
 pub fn seconds(seconds: f64) -> String {
     duration(Duration::from_secs_f64(seconds.clamp(0.0, 1e9)))
 }
@@ -67,7 +67,7 @@ pub fn timestamp(time: Timestamp) -> String {
     }
 }
 
-/// A recent time by its weekday, such as `Tuesday 02:17`, an older one by its date; in local time.
+/// Local time with the weekday if recent (`Tuesday 02:17`), otherwise with the date.
 pub fn weekday(time: Timestamp, now: Timestamp) -> String {
     const WEEK_SECONDS: i64 = 6 * 86_400;
     let is_recent = (0..WEEK_SECONDS).contains(&now.seconds.saturating_sub(time.seconds));
@@ -80,12 +80,12 @@ pub fn weekday(time: Timestamp, now: Timestamp) -> String {
     }
 }
 
-/// Date and time in UTC to the second (RFC 3339), for texts that are read on other machines.
+/// Date and time in UTC to the second (RFC 3339), for output that is read on other machines.
 pub fn utc(time: Timestamp) -> String {
     rfc3339(Timestamp { nanos: 0, ..time })
 }
 
-/// Date and time for scripts: RFC 3339 in UTC, with as many digits of the second as necessary.
+/// Date and time for scripts: RFC 3339 in UTC, with fractional seconds where needed.
 pub fn rfc3339(time: Timestamp) -> String {
     match DateTime::from_timestamp(time.seconds, time.nanos) {
         Some(utc) => utc.to_rfc3339_opts(chrono::SecondsFormat::AutoSi, true),

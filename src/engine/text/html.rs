@@ -1,6 +1,6 @@
 //! Writes self-contained HTML pages.
 //!
-//! A page loads nothing and runs no scripts; its content security policy forbids both, to be sure.
+//! A page loads nothing and runs no scripts, and its content security policy enforces that.
 
 use crate::text::escape;
 

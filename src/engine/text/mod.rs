@@ -1,7 +1,7 @@
-//! Floor 2: text for people: tables, sizes, times, reports, escaped names, and suggestions for mistyped ones.
+//! Floor 2: human-readable text: tables, sizes, times, reports, escaping and spelling suggestions.
 //!
-//! Nothing here decides anything: callers say how wide the output is and whether it has colours. It never
-//! prints and never reads the environment.
+//! Callers choose the output width and whether to use colour. This module never prints and never reads the
+//! environment.
 
 pub mod escape;
 pub mod format;

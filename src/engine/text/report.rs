@@ -12,7 +12,6 @@ use crate::text::style::Style;
 use crate::text::table::{Shrink, Table};
 use crate::text::{escape, format};
 
-/// A title and parts.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
     title: String,
@@ -21,10 +20,10 @@ pub struct Report {
 
 #[derive(Clone, Debug)]
 struct Part {
-    /// None continues the previous part.
+    /// `None` continues the previous part.
     heading: Option<String>,
     body: Body,
-    /// Begins a new sheet of paper.
+    /// Starts a new page when printed.
     is_sheet: bool,
 }
 
@@ -42,13 +41,13 @@ pub enum Body {
         titles: Vec<&'static str>,
         rows: Vec<Vec<String>>,
     },
-    /// Lines with significant spaces, such as a tree or commands.
+    /// Preformatted lines, such as a tree or commands.
     Lines(Vec<String>),
     Text(String),
     Tasks(Vec<String>),
     /// A Gantt chart: names with start and end, in seconds.
     Bars(Vec<(String, f64, f64)>),
-    /// A drawing, which only HTML can show, with a sentence that says the same.
+    /// An HTML drawing, with a text alternative for the other formats.
     Drawing {
         /// HTML, in which every value is escaped.
         html: String,
@@ -56,9 +55,9 @@ pub enum Body {
     },
 }
 
-/// Columns of a chart on a terminal.
+/// Width of a chart on a terminal, in columns.
 const BAR_COLUMNS: f64 = 40.0;
-/// Values of the first cell that colour their row in HTML, with the CSS class.
+/// Maps the value of a row's first cell to the CSS class that colours the row.
 const TONES: [(&str, &str); 14] = [
     ("critical", "bad"),
     ("failed", "bad"),
@@ -90,12 +89,12 @@ impl Report {
         self.parts.push(Part { heading: None, body, is_sheet: false });
     }
 
-    /// Adds a part that begins on a new sheet of paper.
+    /// Adds a part that starts a new page when printed.
     pub fn sheet(&mut self, heading: impl Into<String>, body: Body) {
         self.parts.push(Part { heading: Some(heading.into()), body, is_sheet: true });
     }
 
-    /// Adds another report on its own sheets.
+    /// Appends another report, starting on a new page.
     pub fn append(&mut self, other: Report) {
         self.sheet(other.title, Body::Text(String::new()));
         self.parts.extend(other.parts);
@@ -187,7 +186,7 @@ impl Body {
                     let class = tone.map(|(_, class)| format!(" class=\"{class}\"")).unwrap_or_default();
                     format!("<tr{class}>{}</tr>\n", cells("td", &mut row.iter().map(String::as_str)))
                 };
-                // A heading without text is none, to those who hear the page.
+                // Use `td` for an empty title, so that screen readers do not announce a blank header.
                 let heading = |title: &&str| {
                     cells(if title.is_empty() { "td" } else { "th" }, &mut [*title].into_iter())
                 };

@@ -1,6 +1,6 @@
 //! Compares names, to suggest one for a mistyped name.
 
-/// The similarity from which a name is suggested.
+/// Minimum similarity for a name to be suggested.
 pub const SIMILARITY_MIN: f64 = 0.8;
 
 /// Jaro-Winkler similarity of two [`plain`] names; swapped letters in a short name count as one mistake.
@@ -9,7 +9,7 @@ pub fn similarity(typed: &str, name: &str) -> f64 {
     strsim::jaro_winkler(typed, name).max(if is_slip { 0.9 } else { 0.0 })
 }
 
-/// Normalizes a name for comparison: case and surrounding spaces do not matter.
+/// Normalises a name for comparison: case and surrounding spaces do not matter.
 pub fn plain(name: &[u8]) -> String {
     String::from_utf8_lossy(name).trim().to_lowercase()
 }

@@ -20,7 +20,7 @@ pub enum Shrink {
     /// Nothing: the column keeps its width.
     Never,
     End,
-    /// The beginning, because the end of a path says more.
+    /// The beginning, because the end of a path is more informative.
     Start,
 }
 
@@ -38,7 +38,7 @@ pub struct Table {
 }
 
 const GAP: &str = "  ";
-/// The least width of a column.
+/// Columns never shrink below this width.
 const MIN_COLUMN: usize = 6;
 
 impl Table {
@@ -46,8 +46,8 @@ impl Table {
         Self::default()
     }
 
-    /// A table with the columns of `header`, separated by two spaces. `…` marks where a long cell may be
-    /// truncated, and `#` begins the title of a column of numbers.
+    /// Builds a table from `header`, whose column titles are separated by two spaces. A leading or trailing
+    /// `…` marks the end at which cells may be truncated; a leading `#` marks a numeric column.
     pub fn of(header: &str) -> Self {
         header.split("  ").fold(Self::new(), |table, title| {
             match (title.strip_prefix('#'), title.strip_prefix('…'), title.strip_suffix('…')) {

@@ -3,7 +3,7 @@
 use chrono::{DateTime, Local, NaiveDateTime, TimeDelta, TimeZone};
 use chrono_tz::Tz;
 
-/// The zone in which people read and write times.
+/// The time zone used to display and parse times.
 #[derive(Clone, Copy, Debug, Default)]
 pub enum Zone {
     #[default]
@@ -52,7 +52,7 @@ impl Zone {
 
 fn seconds_of<Z: TimeZone>(zone: &Z, clock: NaiveDateTime) -> Option<i64> {
     let found = |clock| zone.from_local_datetime(&clock).earliest();
-    // When clocks go forward, an hour is skipped: times in it become an hour later.
+    // A time in the hour skipped when clocks go forward is moved one hour later.
     let time = found(clock).or_else(|| found(clock.checked_add_signed(TimeDelta::hours(1))?))?;
     Some(time.timestamp())
 }

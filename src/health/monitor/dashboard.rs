@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-/// Title, Grafana's type and unit, the expression, and the legend of each panel. Each row has two.
+/// Each panel's title, Grafana type, unit, expression and legend. There are two panels per row.
 const PANELS: &[(&str, &str, &str, &str, &str)] = &[
     (
         "Age of the newest backup",

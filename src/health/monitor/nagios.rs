@@ -20,14 +20,14 @@ impl State {
     }
 }
 
-/// The allowed age of the newest backup, instead of the objectives.
+/// Age limits for the newest backup, set independently of the objectives.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Limits {
     pub warning: Option<Duration>,
     pub critical: Option<Duration>,
 }
 
-/// The line for all jobs, and its state.
+/// The overall state and the output line covering all jobs.
 pub fn check(health: &Health, limits: Limits) -> (State, String) {
     let age = |job: &JobHealth| Some((health.time.seconds - job.backed_up?.seconds).max(0));
     let mut state = State::Ok;

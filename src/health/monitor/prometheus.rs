@@ -1,6 +1,7 @@
 //! Metrics for Prometheus, in its text format.
 //!
-//! All are gauges: counters would restart with every run. Jobs have the label `job_name`; `job` is taken.
+//! All metrics are gauges, because counters would reset with every run. The job label is `job_name`, because
+//! Prometheus reserves `job`.
 
 use std::fmt::Write as _;
 

@@ -1,4 +1,4 @@
-//! A web server for metrics, which are computed for each request, for Prometheus.
+//! A web server for Prometheus that recomputes the metrics on each request.
 //!
 //! It answers one request after another. For TLS or a password, put a proxy in front of it.
 
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use crate::base::monitor::Interrupt;
 
-/// The time between two checks for a request.
+/// Polling interval for new connections.
 const LOOK_EVERY: Duration = Duration::from_millis(50);
 /// How long a client may take to send its request, or to receive the response.
 const CLIENT_LIMIT: Duration = Duration::from_secs(3);

@@ -12,14 +12,14 @@ use serde_json::{Value, json};
 pub const KEY: &str = "lifeboat.status";
 /// The template for hosts that receive values.
 pub const TEMPLATE: &str = include_str!("zabbix.yaml");
-/// For agents that run the program themselves.
+/// Configuration line for Zabbix agents that run Lifeboat themselves.
 pub const USER_PARAMETER: &str = "UserParameter=lifeboat.status,lifeboat status --json\n";
 const PORT: u16 = 10051;
 const LIMIT: Duration = Duration::from_secs(10);
 const HEADER: &[u8; 5] = b"ZBXD\x01";
 const ANSWER_MAX_BYTES: u64 = 1 << 20;
 
-/// Sends `document` for `host` to the server or proxy at `server`; returns the error in words.
+/// Sends `document` for `host` to the Zabbix server or proxy at `server`. Errors are human-readable.
 pub fn send(server: &str, host: &str, document: &str) -> Result<(), String> {
     let data = json!({"request": "sender data", "data": [{"host": host, "key": KEY, "value": document}]});
     let answer = exchange(server, data.to_string().as_bytes()).map_err(|error| error.to_string())?;

@@ -1,7 +1,7 @@
-//! Chats: Slack, Microsoft Teams, Discord and Telegram.
+//! Chat services: Slack, Microsoft Teams, Discord and Telegram.
 //!
-//! None of them recognizes duplicates. For all but Telegram, the URL is the secret. The length limits are
-//! those of each service, in its own units.
+//! None of these services deduplicates messages. For all but Telegram, the URL is the secret. Each length
+//! limit is in the units that the service uses.
 
 use serde_json::{Value, json};
 
@@ -12,18 +12,18 @@ use crate::notify::event::{Action, Severity};
 use crate::notify::model::{ChannelKind, SecretSource};
 use crate::sys::http::{HttpAnswer, HttpRequest};
 
-/// Slack cuts `text` beyond 40,000 characters; a block's text may have 3,000.
+/// Slack truncates `text` at 40,000 characters, and limits a block's text to 3,000.
 const SLACK_MAX_CHARS: usize = 3000;
-/// A card may have about 28 KB in total.
+/// A card is limited to about 28 KB in total.
 const TEAMS_MAX_BYTES: usize = 20_000;
-/// Teams shows six buttons of a card at most:
+/// Teams shows at most six buttons per card:
 /// <https://learn.microsoft.com/microsoftteams/platform/task-modules-and-cards/cards/cards-reference>.
 const TEAMS_ACTIONS_MAX: usize = 6;
 /// <https://discord.com/developers/docs/resources/webhook#execute-webhook>.
 const DISCORD_MAX_CHARS: usize = 2000;
 /// <https://core.telegram.org/bots/api#sendmessage>.
 const TELEGRAM_MAX_UTF16: usize = 4096;
-/// Slack's codes for messages that it will never accept; they come with 4xx, `channel_is_archived` with 410.
+/// Slack's permanent error codes. They come with a 4xx status (410 for `channel_is_archived`).
 const SLACK_FINAL: [&str; 6] = [
     "no_service",
     "channel_is_archived",
@@ -47,7 +47,7 @@ pub fn slack(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -
             json!({ "type": "section", "text": { "type": "plain_text", "text": text, "emoji": false } }),
         );
     }
-    // Only as many as fit: their URLs are also in the text, where they cannot be clicked.
+    // Include only the links that fit. The URLs also appear in the text, but are not clickable there.
     let links: Vec<String> = links(message)
         .iter()
         .map(|(label, url)| format!("<{}|{}>", escaped(url), escaped(label)))
@@ -68,7 +68,7 @@ pub fn slack(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -
     Ok(judge(&answer, message.now))
 }
 
-/// To a Teams workflow ("When a Teams webhook request is received").
+/// Posts to a Teams workflow ("When a Teams webhook request is received").
 pub fn teams(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -> Result<Verdict, Verdict> {
     let url = attempt.secret(url)?;
     let color = match (message.action, message.event.severity) {
@@ -104,7 +104,7 @@ pub fn teams(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -
     Ok(judge(&answer, message.now))
 }
 
-/// To a Discord webhook. `wait=true` makes it answer with the message it made.
+/// Posts to a Discord webhook. `wait=true` makes Discord return the created message.
 pub fn discord(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -> Result<Verdict, Verdict> {
     let url = attempt.secret(url)?;
     let link = message.ack_url.as_ref().map(|link| format!("\nAcknowledge: <{link}>")).unwrap_or_default();
@@ -128,7 +128,7 @@ pub fn discord(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>)
     })
 }
 
-/// To a Telegram chat. Entities mark the bold parts, so that no text can be taken for markup.
+/// Posts to a Telegram chat. Bold text is marked with entities, so nothing is mistaken for markup.
 pub fn telegram(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Verdict> {
     let ChannelKind::Telegram { url, token, chat } = &attempt.channel.kind else {
         return Ok(Verdict::Refused("not a telegram channel".into()));
@@ -166,14 +166,14 @@ pub fn telegram(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict,
     })
 }
 
-/// Links to click: for acknowledging an event, or answering a run.
+/// The message's links, for acknowledging an event or answering a run's question.
 fn links<'m>(message: &'m Message<'_>) -> Vec<(&'m str, &'m str)> {
     let ack = message.ack_url.as_deref().map(|url| ("Acknowledge", url));
     let own = message.event.links.iter().map(|link| (link.label.as_str(), link.url.as_str()));
     ack.into_iter().chain(own).collect()
 }
 
-/// A symbol for the urgency.
+/// An emoji for the severity.
 fn mark(message: &Message<'_>) -> &'static str {
     match (message.action, message.event.severity) {
         (Action::Resolve, _) => "✅",
@@ -183,7 +183,7 @@ fn mark(message: &Message<'_>) -> &'static str {
     }
 }
 
-/// A field of the answer's JSON.
+/// A field of the JSON response.
 fn at(answer: &HttpAnswer, path: &[&str]) -> Option<Value> {
     let whole: Value = serde_json::from_slice(&answer.body).ok()?;
     path.iter().try_fold(&whole, |value, name| value.get(name)).cloned()

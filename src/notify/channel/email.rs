@@ -1,7 +1,7 @@
-//! Mail by SMTP.
+//! Email over SMTP.
 //!
-//! The message id is the same for every attempt, so that mail programs can recognize duplicates, and the mail
-//! that reports the end of a problem is a reply to the one that reported the problem.
+//! Every attempt uses the same message id, so that mail clients can recognise duplicates. A resolution is
+//! sent as a reply to the email that reported the problem.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr, TcpStream, ToSocketAddrs as _};
@@ -24,10 +24,10 @@ use crate::sys::file::read_bounded;
 
 /// How long each step of the exchange may take.
 const STEP_LIMIT: Duration = Duration::from_secs(20);
-/// RFC 5322 allows lines of 998 characters; this is for readability.
+/// RFC 5322 allows lines of 998 characters; this lower limit is for readability.
 const SUBJECT_MAX_CHARS: usize = 200;
 
-/// Sends one mail: to the contact, or to the recipients of the channel itself.
+/// Sends one email, either to the contact or to the channel's own recipients.
 pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Verdict> {
     let ChannelKind::Email { server, tls, login, from, to } = &attempt.channel.kind else {
         return Ok(Verdict::Refused("not a mail channel".into()));
@@ -67,14 +67,15 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
     })
 }
 
-/// The address of the server, within `limit`. The system's resolver has no time limit, so it runs on a thread
-/// that is abandoned if it takes too long. Of several addresses, returns the first that accepts a connection.
+/// Resolves the server's address within `limit`. The system resolver has no timeout, so it runs on a thread
+/// that is abandoned if it takes too long. If there are several addresses, returns the first that accepts a
+/// connection.
 fn address_of(host: &str, port: u16, limit: Duration) -> Result<IpAddr, String> {
     let (sender, receiver) = mpsc::channel();
     let name = host.to_owned();
     thread::spawn(move || {
         let found = (name.as_str(), port).to_socket_addrs().map(Iterator::collect::<Vec<SocketAddr>>);
-        // After the time limit, there is no receiver.
+        // The receiver is gone if the lookup timed out.
         let _ = sender.send(found);
     });
     let seconds = limit.as_secs_f64();
@@ -88,20 +89,20 @@ fn address_of(host: &str, port: u16, limit: Duration) -> Result<IpAddr, String> 
         several => {
             let each = limit / u32::try_from(several.len()).unwrap_or(u32::MAX);
             let answers = |address: &&SocketAddr| TcpStream::connect_timeout(address, each).is_ok();
-            // If none answers, the first is returned, so that connecting to it gives the error.
+            // If no address responds, return the first, so that the real connection reports the error.
             Ok(several.iter().find(answers).unwrap_or(&several[0]).ip())
         }
     }
 }
 
-/// Whether a socket's time limit has expired.
+/// Whether the error is a socket timeout.
 fn is_late(error: &lettre::transport::smtp::Error) -> bool {
     let source = std::error::Error::source(error).and_then(|source| source.downcast_ref::<io::Error>());
     let would_wait = source.is_some_and(|error| error.kind() == io::ErrorKind::WouldBlock);
     error.is_timeout() || would_wait
 }
 
-/// `HOST:PORT`, `[ADDRESS]:PORT` or a host alone.
+/// Parses `HOST:PORT`, `[ADDRESS]:PORT` or a bare host name.
 pub fn host_and_port(server: &str, tls: SmtpTls) -> (&str, u16) {
     let usual = match tls {
         SmtpTls::StartTls => 587,

@@ -1,6 +1,7 @@
-//! PagerDuty, and Jira Service Management or Opsgenie.
+//! Incident services: PagerDuty, Jira Service Management and Opsgenie.
 //!
-//! They know a problem by its key, so duplicates do no harm, and accept its end and its acknowledgement.
+//! These services identify a problem by its key, so duplicates are harmless. They also accept resolutions and
+//! acknowledgements.
 
 use serde_json::json;
 
@@ -19,7 +20,7 @@ const OPSGENIE_MESSAGE_MAX_CHARS: usize = 130;
 const OPSGENIE_ALIAS_MAX_BYTES: usize = 512;
 const OPSGENIE_TEXT_MAX_CHARS: usize = 15_000;
 
-/// To PagerDuty's Events API, version 2.
+/// Posts to PagerDuty's Events API, version 2.
 pub fn pagerduty(
     attempt: &Attempt<'_>,
     url: &SecretSource,
@@ -29,7 +30,7 @@ pub fn pagerduty(
     let (base, key) = (attempt.base(url)?, attempt.secret(key)?);
     let event = message.event;
     let action = match message.action {
-        // A mere notice would page somebody and never be resolved.
+        // Skip informational notices: they would page somebody and never be resolved.
         Action::Notice if event.severity < Severity::Warning => {
             return Ok(Verdict::Delivered(Some("nothing to page for".into())));
         }
@@ -65,7 +66,7 @@ pub fn pagerduty(
     })
 }
 
-/// To the alerts of Jira Service Management's operations, or of Opsgenie.
+/// Posts to the alert API of Jira Service Management Operations or Opsgenie.
 pub fn opsgenie(
     attempt: &Attempt<'_>,
     url: &SecretSource,
@@ -103,7 +104,7 @@ pub fn opsgenie(
     };
     let request = HttpRequest::new("POST", url).header("authorization", format!("GenieKey {}", key.expose()));
     let answer = attempt.ask(&json_body(request, &body))?;
-    // If somebody has closed and removed it, there is nothing left to do.
+    // If somebody has already closed and deleted the alert, there is nothing left to do.
     if answer.status == 404 && message.action != Action::Trigger {
         return Ok(Verdict::Delivered(Some(said(&answer))));
     }

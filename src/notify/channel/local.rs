@@ -13,10 +13,10 @@ use crate::sys::process;
 /// A size that every datagram socket accepts.
 const DATAGRAM_MAX_BYTES: usize = 48 << 10;
 const SYSLOG_MAX_BYTES: usize = 8 << 10;
-/// The exit status by which a program asks to be run again later, from sysexits.h.
+/// The exit status with which a program requests a retry: `EX_TEMPFAIL` in sysexits.h.
 const TEMPORARY: i32 = 75;
 
-/// Runs a program with the event as JSON on its standard input: status 0 is success, 75 means "later".
+/// Runs a program with the event as JSON on stdin. Exit status 0 means success, 75 "retry later".
 pub fn command(attempt: &Attempt<'_>, program: &[String], message: &Message<'_>) -> Result<Verdict, Verdict> {
     let Some((name, arguments)) = program.split_first() else {
         return Ok(Verdict::Refused("no program is given".into()));
@@ -49,7 +49,7 @@ pub fn command(attempt: &Attempt<'_>, program: &[String], message: &Message<'_>)
     })
 }
 
-/// Writes to systemd's journal in its native format, with a field for each fact.
+/// Writes the event to systemd's journal as structured fields, in the native format.
 pub fn journald(socket: &Path, message: &Message<'_>) -> Verdict {
     let event = message.event;
     let mut entry = Vec::new();
@@ -89,7 +89,7 @@ pub fn syslog(socket: &Path, facility: u8, message: &Message<'_>) -> Verdict {
     sent(socket, text.as_bytes())
 }
 
-/// syslog's number for the urgency.
+/// The syslog level for the event's severity.
 fn priority(message: &Message<'_>) -> u8 {
     match message.event.severity {
         Severity::Critical => 2,
@@ -102,7 +102,7 @@ fn priority(message: &Message<'_>) -> u8 {
 fn sent(socket: &Path, datagram: &[u8]) -> Verdict {
     let send = || -> io::Result<()> {
         let from = UnixDatagram::unbound()?;
-        // A journal that does not read must not block us.
+        // Do not block if the log daemon has stopped reading.
         from.set_nonblocking(true)?;
         from.send_to(datagram, socket).map(drop)
     };

@@ -1,7 +1,7 @@
-//! Channels: one file for each, and the parts that they share.
+//! Code shared by all channels. The channels themselves are in the submodules.
 //!
-//! A channel converts a `Message` to the format of its service, sends it once, and returns a `Verdict`. From
-//! that, and from whether the service recognizes duplicates, the caller decides about another attempt.
+//! A channel converts a `Message` to its service's format, sends it once, and returns a `Verdict`. The caller
+//! decides whether to retry, based on the verdict and on whether the service deduplicates messages.
 
 pub mod chat;
 pub mod email;
@@ -28,25 +28,24 @@ use crate::notify::model::{Channel, ChannelKind, Contact, SecretSource};
 use crate::notify::template::Words;
 use crate::sys::http::{HttpAnswer, HttpClient, HttpError, HttpOptions, HttpRequest};
 
-/// The longest part of an answer that is quoted.
+/// Maximum characters quoted from a response.
 const QUOTE_MAX_CHARS: usize = 200;
 
 /// The result of one attempt.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Verdict {
-    /// It was accepted; the service may have returned an id.
+    /// The message was accepted; the service may have returned an id.
     Delivered(Option<String>),
-    /// It can be sent again later, after this time if the receiver named one.
+    /// The message can be retried, after the given delay if the receiver specified one.
     Later(Option<Duration>, String),
-    /// It will never be accepted.
+    /// The message will never be accepted.
     Refused(String),
-    /// The receiver no longer accepts anything through this channel, as it is configured.
+    /// The receiver accepts no more messages from this channel as currently configured.
     Gone(String),
-    /// It is unknown whether it was accepted.
+    /// The message may or may not have been accepted.
     InDoubt(String),
 }
 
-/// Reads secrets.
 pub trait Secrets: Sync {
     /// Reads a secret; errors never contain it.
     fn read(&self, source: &SecretSource) -> Result<SecretText, String>;
@@ -56,25 +55,25 @@ pub trait Secrets: Sync {
 #[derive(Clone, Debug)]
 pub struct Message<'a> {
     pub event: &'a Event,
-    /// The event that reported the problem, if it is not this one.
+    /// The earlier event that first reported the problem, if any.
     pub trigger: Option<&'a Event>,
-    /// Whether it reports a problem, resolves one, or neither.
+    /// Whether the message reports a problem, resolves one, or neither.
     pub action: Action,
     pub words: Words,
-    /// An idempotency key: the same for every attempt, and for no other message.
+    /// An idempotency key: unique to this message, and unchanged across retries.
     pub key: String,
     /// The key of the message that reported the problem to the same recipient.
     pub answers: Option<&'a str>,
-    /// A URL for acknowledging it, if there is one.
+    /// The URL for acknowledging the event, if any.
     pub ack_url: Option<String>,
-    /// The secret that proves an acknowledgement.
+    /// The secret that authenticates an acknowledgement.
     pub token: &'a str,
     /// The recipient, if it is a person.
     pub contact: Option<&'a Contact>,
     pub now: Timestamp,
 }
 
-/// The event for programs: `lifeboat.event/1`.
+/// The machine-readable form of an event: `lifeboat.event/1`.
 #[derive(Serialize)]
 pub struct EventDocument<'a> {
     schema: &'static str,
@@ -91,7 +90,7 @@ pub struct EventDocument<'a> {
 }
 
 impl Message<'_> {
-    /// The problem's key in at most `max_bytes`; longer ones are truncated and hashed.
+    /// The problem's key, limited to `max_bytes`. A longer key is truncated and suffixed with its hash.
     pub fn matter(&self, max_bytes: usize) -> String {
         let key = &self.event.key;
         if key.len() <= max_bytes {
@@ -103,15 +102,15 @@ impl Message<'_> {
         format!("{}-{}", &key[..end], &hash[..32])
     }
 
-    /// How to acknowledge it: a link or a command; none if nobody has to.
+    /// The link or command that acknowledges the event; `None` if no acknowledgement is expected.
     pub fn acknowledgement(&self) -> Option<String> {
         let command = || format!("lifeboat notify ack {}", self.event.id);
-        // A question with links has one for this, too.
+        // A question's links already include one for acknowledging.
         let is_awaited = self.action == Action::Trigger && self.event.links.is_empty();
         self.ack_url.clone().or_else(|| is_awaited.then(command)).map(|how| format!("Acknowledge: {how}"))
     }
 
-    /// The title, and the text below it.
+    /// The title followed by the body text.
     pub fn whole(&self) -> String {
         if self.words.text.is_empty() {
             self.words.title.clone()
@@ -120,7 +119,7 @@ impl Message<'_> {
         }
     }
 
-    /// The event for programs.
+    /// The event in machine-readable form.
     pub fn document(&self) -> EventDocument<'_> {
         EventDocument {
             schema: "lifeboat.event/1",
@@ -134,7 +133,7 @@ impl Message<'_> {
         }
     }
 
-    /// The event's facts by name, including those that every event has.
+    /// The event's details by name, plus its host, id and job.
     pub fn facts(&self) -> BTreeMap<String, String> {
         let mut facts = self.event.details.clone();
         facts.insert("host".into(), self.event.host.clone());
@@ -177,12 +176,12 @@ pub fn cut_bytes(text: &str, max: usize) -> String {
 pub struct Attempt<'a> {
     pub channel: &'a Channel,
     pub secrets: &'a dyn Secrets,
-    /// How long it may take.
+    /// The timeout for this attempt.
     pub limit: Duration,
 }
 
 impl Attempt<'_> {
-    /// Sends it once.
+    /// Sends the message once.
     pub fn send(&self, message: &Message<'_>) -> Verdict {
         let sent = match &self.channel.kind {
             ChannelKind::Email { .. } => email::send(self, message),
@@ -204,18 +203,18 @@ impl Attempt<'_> {
         sent.unwrap_or_else(|verdict| verdict)
     }
 
-    /// A secret. One that cannot be read now may be readable later: a credential that is rotated, a
-    /// password manager that is locked.
+    /// Reads a secret. Failures are treated as temporary: a credential may be mid-rotation, or a password
+    /// manager locked.
     pub fn secret(&self, source: &SecretSource) -> Result<SecretText, Verdict> {
         self.secrets.read(source).map_err(|why| Verdict::Later(None, why))
     }
 
-    /// The URL `base`, without a trailing slash.
+    /// Reads a base URL and strips trailing slashes.
     pub fn base(&self, source: &SecretSource) -> Result<String, Verdict> {
         Ok(self.secret(source)?.expose().trim_end_matches('/').to_owned())
     }
 
-    /// Makes a request; the caller interprets the answer.
+    /// Sends a request; the caller interprets the response.
     pub fn ask(&self, request: &HttpRequest) -> Result<HttpAnswer, Verdict> {
         let proxy = self.channel.proxy.as_ref().map(|source| self.secret(source)).transpose()?;
         let options = HttpOptions {
@@ -235,8 +234,8 @@ impl Attempt<'_> {
     }
 }
 
-/// Interprets a status as most services mean it: 2xx is success; 408, 425, 429 and 5xx are retried; 3xx and
-/// other 4xx are final.
+/// The default handling of HTTP statuses: 2xx is success; 408, 425, 429 and 5xx are retried; 3xx and other
+/// 4xx are permanent failures.
 pub fn judge(answer: &HttpAnswer, now: Timestamp) -> Verdict {
     let why = said(answer);
     match answer.status {
@@ -246,7 +245,7 @@ pub fn judge(answer: &HttpAnswer, now: Timestamp) -> Verdict {
     }
 }
 
-/// Status and the beginning of the body, as one line.
+/// The response's status and the start of its body, on one line.
 pub fn said(answer: &HttpAnswer) -> String {
     let text = answer.text();
     let line: String = text.split_whitespace().collect::<Vec<_>>().join(" ");
@@ -262,7 +261,7 @@ pub fn json(request: HttpRequest, body: &serde_json::Value) -> HttpRequest {
     request.body("application/json", body.to_string().into_bytes())
 }
 
-/// `user:password` for an `authorization` header.
+/// The `authorization` header value for HTTP Basic authentication.
 pub fn basic(user: &str, password: &str) -> String {
     use base64::Engine as _;
     format!("Basic {}", base64::engine::general_purpose::STANDARD.encode(format!("{user}:{password}")))

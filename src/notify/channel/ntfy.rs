@@ -1,7 +1,7 @@
 //! ntfy, with a button for acknowledging.
 //!
-//! The button posts to another topic, `ack_topic`, which `lifeboat watch` and all other commands that deliver
-//! messages read, so this machine need not be reachable. The post contains the event's token.
+//! The button posts the event's token to a second topic, `ack_topic`. `lifeboat watch` and every other
+//! command that delivers messages poll that topic, so this machine need not be reachable.
 
 use serde_json::{Value, json};
 
@@ -15,7 +15,7 @@ use crate::sys::http::HttpRequest;
 
 /// Longer messages become attachments: <https://docs.ntfy.sh/publish/#limitations>.
 const MESSAGE_MAX_BYTES: usize = 4000;
-/// Most acknowledgements that are read at once.
+/// Maximum acknowledgements read at once.
 const ACKS_MAX: usize = 1000;
 
 /// An acknowledgement from the topic.
@@ -46,12 +46,12 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
         "message": cut_bytes(text, MESSAGE_MAX_BYTES),
         "priority": priority,
         "tags": [tag, "lifeboat"],
-        // Servers that support it replace a message with the same id, so that a duplicate is shown once.
+        // Servers that support `sequence_id` replace the earlier message, so duplicates appear only once.
         "sequence_id": message.key.replace(['.', '/'], "-"),
     });
     let is_open = message.action == Action::Trigger;
     if !message.event.links.is_empty() {
-        // A button posts, which is what links for answers need; ntfy shows at most three.
+        // Answer links require POST, which buttons can send. ntfy shows at most three buttons.
         let button = |link: &Link| {
             let (label, url) = (&link.label, &link.url);
             if link.opens {
@@ -85,7 +85,7 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
     })
 }
 
-/// Acknowledgements by button since `since` (seconds since 1970); none if there is no topic for them.
+/// Fetches button acknowledgements since the Unix time `since`. Empty if there is no `ack_topic`.
 pub fn acks(attempt: &Attempt<'_>, since: i64) -> Result<Vec<Ack>, Verdict> {
     let ChannelKind::Ntfy { url, ack_topic: Some(ack_topic), .. } = &attempt.channel.kind else {
         return Ok(Vec::new());

@@ -1,11 +1,11 @@
-//! Pings for healthchecks: when a job begins, when it ends, and for other messages.
+//! Healthchecks pings, sent when a job starts or ends, and for other messages.
 
 use crate::notify::channel::{Attempt, Message, Verdict, cut_bytes, judge, said};
 use crate::notify::event::Outcome;
 use crate::notify::model::SecretSource;
 use crate::sys::http::HttpRequest;
 
-/// The most that servers keep of a body, unless `ping-body-limit` in their answer is different.
+/// Maximum body size that servers keep, unless their `ping-body-limit` header says otherwise.
 const BODY_MAX_BYTES: usize = 100_000;
 
 /// Sends one ping. `rid` ties the start of a run to its end: both carry the run's id in `details.run`.
@@ -15,7 +15,7 @@ pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) ->
     let what = match event.outcome {
         Outcome::Started => "/start",
         Outcome::Ok => "",
-        // Only logged: it counts neither as the expected success nor as a failure.
+        // A notice is only logged, and counts as neither success nor failure.
         Outcome::Notice => "/log",
         Outcome::Degraded => "",
         Outcome::Partial | Outcome::Failed | Outcome::Missed | Outcome::Damage => "/fail",
@@ -27,7 +27,7 @@ pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) ->
     let answer = attempt.ask(&request)?;
     Ok(match answer.status {
         409 => Verdict::Refused(format!("{}: several checks have this slug", said(&answer))),
-        // Servers answer 200 with these words if they do not know the check.
+        // For an unknown check, servers return 200 with this text.
         200 if answer.text().contains("(not found)") => Verdict::Refused("there is no such check".into()),
         200 if answer.text().contains("(rate limited)") => Verdict::Later(None, "rate limited".into()),
         _ => judge(&answer, message.now),

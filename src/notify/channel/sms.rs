@@ -1,6 +1,6 @@
-//! Text messages by Twilio. For any other gateway, use a webhook or a command.
+//! SMS through Twilio. For any other gateway, use a webhook or a command.
 //!
-//! Twilio does not recognize duplicates, so a message that may have been sent is not repeated automatically.
+//! Twilio does not deduplicate, so a message that may have been sent is not retried automatically.
 
 use crate::notify::channel::chat::text_at;
 use crate::notify::channel::{Attempt, Message, Verdict, basic, cut_chars, judge, percent};
@@ -9,7 +9,7 @@ use crate::sys::http::HttpRequest;
 
 /// <https://www.twilio.com/docs/messaging/api/message-resource>.
 const BODY_MAX_CHARS: usize = 1600;
-/// People read only the beginning of a text message: about three parts of 153 characters.
+/// About three SMS segments of 153 characters, since people read only the start of a text message.
 const BODY_USUAL_CHARS: usize = 450;
 
 /// Sends one message: to the contact's phone, or else to the first number of the channel.
@@ -23,7 +23,7 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
     };
     let (base, token) = (attempt.base(url)?, attempt.secret(token)?);
     let how = message.acknowledgement().map(|how| format!("\n{how}")).unwrap_or_default();
-    // Half a link leads nowhere.
+    // Allow more room if there are links, as a truncated link is useless.
     let usual = if message.event.links.is_empty() { BODY_USUAL_CHARS } else { BODY_MAX_CHARS };
     let room = usual.max(message.words.title.chars().count()).min(BODY_MAX_CHARS - 200);
     let text = format!("{}{how}", cut_chars(&message.whole(), room));
@@ -38,7 +38,7 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
     let answer = attempt.ask(&request)?;
     Ok(match judge(&answer, message.now) {
         Verdict::Delivered(_) => Verdict::Delivered(text_at(&answer, &["sid"])),
-        // It may have been queued before the answer failed. 429 and 503 say that it was not.
+        // Twilio may have queued the message before failing. 429 and 503 mean that it did not.
         Verdict::Later(_, why) if matches!(answer.status, 408 | 500 | 502 | 504) => Verdict::InDoubt(why),
         other => other,
     })

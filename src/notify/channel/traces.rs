@@ -9,7 +9,7 @@ use crate::notify::event::{Event, Outcome};
 use crate::notify::model::SecretSource;
 use crate::sys::http::HttpRequest;
 
-/// Sends the span of a run that has ended. Its start sends nothing: spans are sent whole.
+/// Sends the span of a finished run. Start events send nothing, because spans are sent whole.
 pub fn send(
     attempt: &Attempt<'_>,
     url: &SecretSource,
@@ -31,17 +31,17 @@ pub fn send(
             Some(why) => Verdict::Refused(why),
             None => Verdict::Delivered(None),
         },
-        // The specification names the statuses that may be tried again; all others are final.
+        // The specification lists these statuses as retryable; all others are permanent failures.
         429 | 502 | 503 | 504 => Verdict::Later(answer.retry_after(message.now.seconds), said(&answer)),
         _ => Verdict::Refused(said(&answer)),
     })
 }
 
-/// The reason, if a server that took the request left the span out (`partialSuccess`).
+/// The error message, if the server accepted the request but rejected the span (`partialSuccess`).
 fn rejected(answer: &str) -> Option<String> {
     let answer: Value = serde_json::from_str(answer).ok()?;
     let partial = &answer["partialSuccess"];
-    // 64-bit numbers are strings in OTLP's JSON, but not every server writes them so.
+    // OTLP's JSON encodes 64-bit numbers as strings, but not every server complies.
     let count = partial["rejectedSpans"].as_i64().or_else(|| partial["rejectedSpans"].as_str()?.parse().ok());
     let why = partial["errorMessage"].as_str().unwrap_or("no reason is given");
     count.filter(|count| *count > 0).map(|_| format!("the span was rejected: {why}"))
@@ -80,7 +80,7 @@ fn document(message: &Message<'_>) -> Value {
     }] })
 }
 
-/// The trace and the parent: those of `traceparent`, if the run was started with one, else its own trace.
+/// The trace id and parent span id from the run's `traceparent`. Without one, the run gets its own trace.
 fn place_of(event: &Event) -> (String, Option<String>) {
     let given = event.details.get("traceparent").and_then(|text| parse_parent(text));
     if let Some((trace, parent)) = given {
@@ -90,7 +90,8 @@ fn place_of(event: &Event) -> (String, Option<String>) {
     (run.unwrap_or_else(|| format!("{:0>32}", event.id.as_str())), None)
 }
 
-/// Trace and parent in a `traceparent` (<https://www.w3.org/TR/trace-context/#traceparent-header>).
+/// Parses the trace and parent ids of a `traceparent`
+/// (<https://www.w3.org/TR/trace-context/#traceparent-header>).
 pub fn parse_parent(text: &str) -> Option<(String, String)> {
     let parts: Vec<&str> = text.trim().split('-').collect();
     let [version, trace, parent, _, ..] = parts[..] else { return None };
@@ -116,7 +117,7 @@ fn attribute(name: &str, value: &str) -> Value {
     json!({ "key": name, "value": { "stringValue": value } })
 }
 
-/// Nanoseconds since 1970, as the string that OTLP's JSON has for 64-bit numbers.
+/// Nanoseconds since 1970, as a string, which is how OTLP's JSON encodes 64-bit numbers.
 fn nanoseconds(time: Timestamp) -> String {
     (i128::from(time.seconds) * 1_000_000_000 + i128::from(time.nanos)).max(0).to_string()
 }

@@ -1,7 +1,7 @@
-//! Any webhook, signed according to the Standard Webhooks specification.
+//! A generic webhook, signed according to the Standard Webhooks specification.
 //!
-//! The signature covers id, time and body: `v1,` and the base64 of their HMAC-SHA256. The id is the same for
-//! every attempt, so that the receiver recognizes duplicates.
+//! The signature is `v1,` followed by the base64 HMAC-SHA256 of the id, time and body. Every attempt uses the
+//! same id, so that the receiver can recognise duplicates.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -45,7 +45,7 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
     })
 }
 
-/// The value of `webhook-signature`. A key `whsec_…` is decoded from base64, any other is used as it is.
+/// The value of `webhook-signature`. A `whsec_…` key is base64-decoded; any other key is used as is.
 pub fn sign(key: &str, id: &str, time: &str, body: &[u8]) -> Result<String, String> {
     let bytes = match key.strip_prefix("whsec_") {
         Some(encoded) => {

@@ -34,35 +34,35 @@ use crate::system::action::{
 };
 use crate::text::format::counted;
 
-/// Most failed files listed by name.
+/// Maximum failed files listed by name.
 const TOLD: usize = 5;
 
 /// State and services that all steps of a run share.
 pub struct Shared<'a> {
     pub context: &'a Context<'a>,
     pub run: String,
-    /// The isolation of a sandbox's commands, once the first of them has run.
+    /// The namespaces that isolate a sandbox's commands, created when the first command runs.
     pub confinement: Mutex<Option<Arc<Confinement>>>,
     /// The current device nodes of target disks.
     pub bindings: Mutex<Bindings>,
     /// Devices and mounts to be released at the end.
     pub attached: Mutex<Vec<String>>,
-    /// The target disks that this run, in any of its sessions, has begun to overwrite, by name.
+    /// The target disks that any session of this run has started to overwrite, keyed by name.
     pub begun_disks: Mutex<BTreeMap<String, BegunDisk>>,
-    /// Entries that this session has not restored exactly as they were.
+    /// The number of entries that this session could not restore exactly.
     pub incomplete: AtomicU64,
     /// The durable journal of intents and outcomes.
     pub journal: Arc<Mutex<Journal>>,
 }
 
-/// How a step was completed, and the amount of work.
+/// How a step was completed and how much work it took.
 pub struct Acted {
     pub how: How,
     pub observation: Option<Observation>,
 }
 
 impl Shared<'_> {
-    /// Executes `step`, or its fallback `instead`. `in_doubt` means that a run was interrupted during it.
+    /// Executes `step`, or its fallback `instead`. `in_doubt` means an earlier attempt was interrupted.
     pub fn act(&self, step: &Step, instead: Option<&Action>, in_doubt: bool) -> Result<Acted, StepError> {
         let begun = Instant::now();
         let content = &self.context.plan.content;
@@ -94,7 +94,7 @@ impl Shared<'_> {
 
     fn action(&self, step: &Step, action: &Action, in_doubt: bool) -> Result<How, StepError> {
         let binds = matches!(action.operation, Operation::Attach(_));
-        // An earlier run, too, may have loaded a database.
+        // Always check first for these stages: an earlier run may already have loaded the database.
         let asks_first = matches!(action.stage, Stage::Custom | Stage::Databases);
         if (in_doubt || action.volatile || asks_first) && !binds {
             match &action.check {
@@ -118,7 +118,7 @@ impl Shared<'_> {
                 }
                 let target = &self.context.plan.content.target;
                 if !action.volatile && target.kind != TargetKind::Sandbox {
-                    // The journal must only say "done" if the result survives a crash of this machine.
+                    // Sync first: the journal may say "done" only once the result would survive a crash.
                     mounts::sync_below(Path::new(&target.root))?;
                 }
             }
@@ -141,7 +141,7 @@ impl Shared<'_> {
         Ok(How::Now)
     }
 
-    /// Whether the action's check finds that it is done.
+    /// Whether the action's check shows that the work is already done.
     fn is_done(&self, step: &Step, action: &Action, check: &Check) -> Result<bool, StepError> {
         let (command, text) = match check {
             Check::Succeeds(command) => (command, None),
@@ -159,25 +159,25 @@ impl Shared<'_> {
         log::note(&self.journal, self.context.clock, line)
     }
 
-    /// Runs commands of `step`, or of the plan's cleanup, inside the sandbox if there is one.
+    /// A runner for the commands of `step` or of the cleanup, inside the sandbox if there is one.
     pub fn runner<'s>(&'s self, step: Option<&'s Step>) -> Result<Runner<'s>, StepError> {
         let makes_it = step.is_some_and(|step| step.component == sandbox::COMPONENT);
         let confinement = if makes_it { None } else { self.confinement()? };
         Ok(Runner { confinement, ..self.outside(step) })
     }
 
-    /// Runs commands on the machine itself, whatever the target is.
+    /// A runner for commands on the host itself, regardless of the target.
     fn outside<'s>(&'s self, step: Option<&'s Step>) -> Runner<'s> {
         Runner { shared: self, step, confinement: None, heeds_interrupt: true }
     }
 
-    /// Undoes what volatile steps did, even after an interrupt, and outside of any sandbox.
+    /// A runner for undoing volatile steps. It ignores interrupts and runs outside any sandbox.
     pub fn at_the_end(&self) -> Runner<'_> {
         Runner { heeds_interrupt: false, ..self.outside(None) }
     }
 
-    /// The isolation for the plan's commands; none if its target is not a sandbox. Created when the first
-    /// command needs it, because later mounts are not visible inside.
+    /// The namespaces for the plan's commands; `None` unless the target is a sandbox. They are created on
+    /// first use, because anything mounted after their creation is not visible inside.
     fn confinement(&self) -> Result<Option<Arc<Confinement>>, StepError> {
         let target = &self.context.plan.content.target;
         if target.kind != TargetKind::Sandbox {
@@ -191,13 +191,13 @@ impl Shared<'_> {
         Ok(confinement.clone())
     }
 
-    /// Replaces the names of target disks in `command` by their device nodes.
+    /// Replaces the names of target disks in `command` with their device nodes.
     pub fn bound(&self, command: &CommandLine) -> Result<CommandLine, Unbound> {
         lock(&self.bindings).command(command)
     }
 
-    /// Checks again whether every disk that `action` overwrites may be overwritten, and is still at the
-    /// device node in its commands. That the disk is being overwritten is recorded durably before it happens.
+    /// Rechecks that every disk `action` destroys may be overwritten, and is still at the device node that
+    /// the commands use. The intent to overwrite a disk is recorded durably before the first write.
     fn guard(&self, action: &Action) -> Result<(), StepError> {
         let content = &self.context.plan.content;
         let mut begun = lock(&self.begun_disks);
@@ -210,7 +210,7 @@ impl Shared<'_> {
             };
             let bound = lock(&self.bindings).device(name).map(str::to_owned);
             let known = begun.get(name).cloned();
-            // If we have attached an image, we are its user.
+            // An image that we attached ourselves does not count as in use by others.
             let ours = bound.as_ref().filter(|_| matches!(target.disk.place, Place::Image { .. }));
             let known_or_ours = known.clone().or_else(|| ours.map(|_| BegunDisk::default()));
             let candidate =
@@ -231,7 +231,7 @@ impl Shared<'_> {
 
     fn attach(&self, target: &TargetDisk) -> Result<(), StepError> {
         let device = match &target.place {
-            // The remaining steps may not overwrite anything, but they still use this disk.
+            // Check the disk's identity: the remaining steps use it even if they overwrite nothing.
             Place::Device(identity) => {
                 let begun = lock(&self.begun_disks).get(&target.name).cloned();
                 disks::find_begun(identity, begun.as_ref())?.path
@@ -259,7 +259,7 @@ impl Shared<'_> {
             }
         };
         lock(&self.attached).push(device.clone());
-        // Some kernels do not read partition tables themselves. A disk without one is no error here.
+        // Some kernels do not scan partition tables themselves. Ignore errors: there may be no table yet.
         let _ = runner.run(&CommandLine::new(["partx", "--update", "--", &device]));
         Ok(device)
     }
@@ -352,7 +352,8 @@ fn judge(summary: &RestoreSummary) -> Result<(), StepError> {
     Err(StepError::failed(format!("{count} not restored: {}", left.join("; "))))
 }
 
-/// The open directory of `path` below `root`, and the file's name. `make` creates it; no link is followed.
+/// Opens the parent directory of `path` below `root`, without following symlinks, and returns it with the
+/// file name. `make` creates missing directories.
 fn place_of_file<'p>(
     root: &str,
     path: &'p str,

@@ -1,4 +1,4 @@
-//! Prepares a run: finds an earlier one with its `--once` name, makes the run's id, and checks the target.
+//! Prepares a run: looks for an earlier run with its `--once` name, generates an id, checks the target.
 
 use std::path::Path;
 
@@ -9,8 +9,8 @@ use crate::plan::artefact::RootFound;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 
-/// The earlier run with the same `--once` name, if it has succeeded. If it was killed after its record was
-/// written, its journal is still in the place of an unfinished one, and is moved.
+/// Finds an earlier successful run with the same `--once` name. If that run was killed after writing its
+/// record but before archiving its journal, the journal is archived now.
 pub fn done_before(context: &Context<'_>, journal: &Path) -> Result<Option<RunRecord>, PlanError> {
     let Some(once) = &context.options.once else { return Ok(None) };
     let id = &context.plan.id;
@@ -25,7 +25,7 @@ pub fn done_before(context: &Context<'_>, journal: &Path) -> Result<Option<RunRe
     Ok(Some(RunRecord { done_before: true, ..record }))
 }
 
-/// A run's id: its start time, and a part that distinguishes it from others of the same moment.
+/// A run's id: its start time plus a hash that distinguishes runs started in the same second.
 pub fn run_id(context: &Context<'_>) -> String {
     let now = context.clock.now();
     let salt = format!("{} {} {}", context.plan.id, now.nanos, std::process::id());
@@ -35,7 +35,7 @@ pub fn run_id(context: &Context<'_>) -> String {
     format!("{time}-{}", hex::encode(&hash.as_bytes()[..4]))
 }
 
-/// A sandbox is never created where files exist.
+/// Refuses to create a sandbox where files already exist.
 pub fn place_is_free(context: &Context<'_>) -> Result<(), PlanError> {
     let target = &context.plan.content.target;
     if target.kind != TargetKind::Sandbox {

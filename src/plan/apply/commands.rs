@@ -17,14 +17,14 @@ use crate::sys::command::{Cut, Finished, Input, Invocation};
 use crate::sys::process::with_variables;
 use crate::system::action::{CommandLine, Stdin};
 
-/// Names the plan in the environment of a command, and of every process it starts.
+/// Holds the plan id in the environment of each command and its child processes.
 pub const PLAN_VARIABLE: &str = "LIFEBOAT_PLAN";
-/// Names the run, the same in all its sessions.
+/// Holds the run id, which is the same in every session of the run.
 pub const RUN_VARIABLE: &str = "LIFEBOAT_RUN";
-/// Names the step; not set for cleanup.
+/// Holds the step id; not set during cleanup.
 pub const STEP_VARIABLE: &str = "LIFEBOAT_STEP";
 
-/// Processes of the commands of `step` that are still running, although their run has ended.
+/// The PIDs of processes started by `step` that have outlived their run.
 pub fn survivors(plan: &str, step: &str) -> Vec<u32> {
     with_variables(&[format!("{PLAN_VARIABLE}={plan}"), format!("{STEP_VARIABLE}={step}")])
 }
@@ -32,16 +32,16 @@ pub fn survivors(plan: &str, step: &str) -> Vec<u32> {
 /// Runs commands in the right environment.
 pub struct Runner<'a> {
     pub shared: &'a Shared<'a>,
-    /// Their step; none at the end of a run.
+    /// The step that the commands belong to; `None` at the end of a run.
     pub step: Option<&'a Step>,
-    /// The namespaces that isolate them, if any.
+    /// The namespaces that isolate the commands, if any.
     pub confinement: Option<Arc<Confinement>>,
-    /// Whether an interrupt ends them; at the end of a run, it must not.
+    /// Whether an interrupt stops the commands. False when releasing resources at the end of a run.
     pub heeds_interrupt: bool,
 }
 
 impl Runner<'_> {
-    /// Runs `command`, and returns its result, even a failure.
+    /// Runs `command` and returns its result, whatever its exit status.
     pub fn run(&self, command: &CommandLine) -> Result<Finished, StepError> {
         let context = self.shared.context;
         let invocation = self.invocation(&self.shared.bound(command)?);
@@ -79,7 +79,7 @@ impl Runner<'_> {
         }
     }
 
-    /// The snapshot that the step reads; at the end of a run, the plan's first.
+    /// The snapshot that the step reads, or the plan's first snapshot if there is no step.
     pub fn snapshot(&self) -> Result<Snapshot, StepError> {
         let repository = self.shared.context.indexed.repository();
         Ok(snapshot::find(repository.client(), repository.keyring(), &self.snapshot_id())?)
@@ -132,7 +132,7 @@ impl Runner<'_> {
     }
 }
 
-/// Removes the secret that a program was given from its output, because errors are recorded.
+/// Redacts `secret` from a program's output, because error messages are recorded.
 fn without(mut finished: Finished, secret: &SecretText) -> Finished {
     let secret = secret.expose();
     if !secret.is_empty() {

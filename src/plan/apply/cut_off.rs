@@ -1,4 +1,4 @@
-//! Finds unfinished runs that are not running: interrupted, or stopped at a step that failed or waits.
+//! Finds stalled runs: those that were interrupted, or stopped at a failed or waiting step.
 
 use std::path::Path;
 
@@ -12,10 +12,10 @@ use crate::sys::file::remove_if_present;
 use crate::sys::journal;
 use crate::sys::lock::{Lock, LockError};
 
-/// A run that can be continued.
+/// A run that can be resumed.
 #[derive(Clone, Debug, serde::Serialize)]
 pub struct CutOff {
-    /// The plan's id, and its name.
+    /// The plan's id.
     pub plan: String,
     pub name: String,
     pub run: String,
@@ -25,13 +25,14 @@ pub struct CutOff {
 }
 
 impl CutOff {
-    /// The command that continues it.
+    /// The command that resumes the run.
     pub fn command(&self) -> String {
         format!("lifeboat plan apply {}", &self.plan[..12.min(self.plan.len())])
     }
 }
 
-/// All such runs on this machine, oldest first. Applying the plan reports why one is unreadable.
+/// All resumable runs on this machine, oldest first. Unreadable runs are skipped; applying the plan reports
+/// the error.
 pub fn cut_off(state_dir: &Path) -> Vec<CutOff> {
     let plans = listed(state_dir).unwrap_or_default();
     let mut found: Vec<CutOff> =
@@ -40,7 +41,7 @@ pub fn cut_off(state_dir: &Path) -> Vec<CutOff> {
     found
 }
 
-/// Ends an interrupted run of the plan `id` that nobody will continue, and keeps its journal.
+/// Abandons the interrupted run of plan `id`, and archives its journal.
 pub fn give_up(state_dir: &Path, id: &str) -> Result<(), PlanError> {
     let path = open_journal(state_dir, id);
     if !path.exists() {

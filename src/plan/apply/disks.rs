@@ -1,4 +1,4 @@
-//! Decides whether a disk may be overwritten. In doubt, it may not.
+//! Decides whether a disk may be overwritten. If in doubt, the answer is no.
 //!
 //! A disk is checked immediately before each step that overwrites a part of it. It must be the only disk with
 //! the plan's identity; it must not be protected by the plan, or contain the running system, the repository
@@ -20,7 +20,7 @@ use crate::sys::disk::{self, Disk};
 use crate::sys::process;
 use crate::system::action::{DiskIdentity, Place, SCRATCH, same_number};
 
-/// Time limit for finding signatures.
+/// Timeout for probing a disk for signatures.
 const PROBE_LIMIT: Duration = Duration::from_secs(60);
 /// The exit status of `blkid -p` if it finds nothing.
 const NOTHING_FOUND: Ending = Ending::Exited(2);
@@ -28,13 +28,13 @@ const NOTHING_FOUND: Ending = Ending::Exited(2);
 /// A disk, or an image, that is about to be overwritten.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Candidate {
-    /// The name by which actions refer to it.
+    /// The name by which actions refer to the disk.
     pub name: String,
     pub device: String,
-    /// Everything that distinguishes it from others; empty for an image.
+    /// The disk's identifying attributes; empty for an image.
     pub identity: DiskIdentity,
     pub size_bytes: u64,
-    /// Its contents as far as known; empty if it has none.
+    /// Descriptions of the data found on the disk; empty if it is blank.
     pub holds: Vec<String>,
     pub is_image: bool,
 }
@@ -48,7 +48,7 @@ impl Candidate {
         }
     }
 
-    /// Whether `typed` names exactly this disk: its device node, kernel name, serial or world-wide number.
+    /// Whether `typed` names exactly this disk, by device node, kernel name, serial number or WWN.
     pub fn is_named(&self, typed: &str) -> bool {
         let typed = typed.trim();
         let same = |own: &Option<String>, word: &str| {
@@ -63,7 +63,6 @@ impl Candidate {
     }
 }
 
-/// Everything that distinguishes `disk` from others.
 pub fn identity_of(disk: &Disk) -> DiskIdentity {
     DiskIdentity {
         wwn: disk.wwn.clone(),
@@ -73,7 +72,7 @@ pub fn identity_of(disk: &Disk) -> DiskIdentity {
     }
 }
 
-/// Whether `wanted` is the identity of `disk`, by any of its device nodes.
+/// Whether `wanted` identifies `disk`. A path may be any symlink to the device node.
 pub fn is_same(wanted: &DiskIdentity, disk: &Disk) -> bool {
     let node =
         |path: &String| std::fs::canonicalize(path).map_or(path.clone(), |node| node.display().to_string());
@@ -84,7 +83,7 @@ pub fn find(wanted: &DiskIdentity) -> Result<Disk, PlanError> {
     pick(wanted, &disk::disks().map_err(PlanError::Look)?)
 }
 
-/// The only disk with this identity, which must still be the one that this run began to overwrite.
+/// Finds the disk with this identity, and checks that it is the one this run started to overwrite.
 pub fn find_begun(wanted: &DiskIdentity, begun: Option<&BegunDisk>) -> Result<Disk, PlanError> {
     let disk = find(wanted)?;
     if let Some(begun) = begun {
@@ -95,7 +94,7 @@ pub fn find_begun(wanted: &DiskIdentity, begun: Option<&BegunDisk>) -> Result<Di
     Ok(disk)
 }
 
-/// The only disk of `all` with this identity.
+/// Picks the disk in `all` with this identity. Fails unless exactly one matches.
 fn pick(wanted: &DiskIdentity, all: &[Disk]) -> Result<Disk, PlanError> {
     let refused = |why: String| PlanError::Refused { disk: wanted.to_string(), why };
     let matches: Vec<&Disk> = all.iter().filter(|disk| is_same(wanted, disk)).collect();
@@ -115,8 +114,9 @@ fn pick(wanted: &DiskIdentity, all: &[Disk]) -> Result<Disk, PlanError> {
     }
 }
 
-/// Decides whether the target may be overwritten. `begun` is its identity if this run has begun to overwrite
-/// it, so that its contents are the run's own; `is_ours`: it attached the image, and wrote nothing yet.
+/// Decides whether the target may be overwritten. `begun` is set if this run has already started to overwrite
+/// it, in which case its contents are the run's own. `is_ours` means that this run attached the image but has
+/// not written to it yet.
 pub fn examine(
     content: &Content,
     target: &Target,
@@ -130,9 +130,9 @@ pub fn examine(
     }
 }
 
-/// Refuses a target that must not be overwritten even if a person confirms it: a disk that holds the running
-/// system or one of `holds`, or is in use elsewhere than below `root`; an image among `holds`. For plans that
-/// are built or shown; `examine` decides again before anything is written.
+/// Rejects a target that must not be overwritten even with confirmation: a disk that contains the running
+/// system or a path in `holds`, a disk in use outside `root`, or an image inside `holds`. Used when a plan is
+/// built or shown; `examine` checks again before anything is written.
 pub fn expect_unused(place: &Place, root: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
     let identity = match place {
         Place::Image { path } => return expect_outside(path, holds),
@@ -149,7 +149,7 @@ pub fn expect_unused(place: &Place, root: &str, holds: &[PathBuf]) -> Result<(),
     Err(PlanError::Refused { disk: identity_of(&disk).to_string(), why })
 }
 
-/// Refuses an image that would be among lifeboat's own files.
+/// Rejects an image path inside the repository or lifeboat's own directories.
 fn expect_outside(path: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
     if !holds.iter().any(|held| Path::new(path).starts_with(held)) {
         return Ok(());
@@ -158,7 +158,7 @@ fn expect_outside(path: &str, holds: &[PathBuf]) -> Result<(), PlanError> {
     Err(PlanError::Refused { disk: format!("the image {path}"), why })
 }
 
-/// Whether the disk that a run began to overwrite is the same; `own` is its identity now, in boot `boot`.
+/// Checks that this is still the disk in `begun`, given its current identity `own` and boot id `boot`.
 fn is_still(
     wanted: &DiskIdentity,
     begun: &BegunDisk,
@@ -182,8 +182,8 @@ fn is_still(
     }
 }
 
-/// Whether another program uses a disk that this run has begun to overwrite: because it is mounted elsewhere
-/// than below `root`, or as swap. Arrays and volumes cannot be attributed.
+/// Whether a use of a disk is not this run's own: a mount outside `root`, or swap. Arrays and volumes are not
+/// counted, because there is no way to tell who set them up.
 fn is_stranger(user: &str, root: &str) -> bool {
     let is_own = |at: &str| Path::new(at).starts_with(root) || at.starts_with(SCRATCH);
     match user.strip_prefix("mounted at ") {
@@ -192,7 +192,7 @@ fn is_stranger(user: &str, root: &str) -> bool {
     }
 }
 
-/// Whether the disk is still at `node`, which commands use: reconnected disks get other nodes.
+/// Checks that the disk is still at `node`, which commands use. Reconnecting can change the node.
 pub fn is_at(candidate: &Candidate, node: &str) -> Result<(), PlanError> {
     let refused = |why: String| PlanError::Refused { disk: candidate.describe(), why };
     if !candidate.is_image {
@@ -239,7 +239,7 @@ fn device(
             disk.size_bytes, target.disk.size_bytes
         )));
     }
-    // What this run has mounted or opened on it does not count as use by others.
+    // This run's own mounts and open devices do not count as use by others.
     let mut users = disk.users();
     if begun.is_some() {
         users.retain(|user| is_stranger(user, &content.target.root));
@@ -281,7 +281,7 @@ fn image(
     if !attached.is_empty() && !is_begun && !is_ours {
         return Err(refuse(format!("it is attached to {} already", nodes.join(", "))));
     }
-    // As for a disk that this run has begun: somebody may have mounted it in the meantime, by any device.
+    // As with a real disk, somebody may have mounted the image since, through any loop device.
     let mut users: Vec<String> = attached.iter().flat_map(|disk| disk.users()).collect();
     users.retain(|user| is_stranger(user, root));
     if !users.is_empty() {
@@ -316,7 +316,7 @@ fn is_all_hole(file: &Path) -> bool {
     std::fs::metadata(file).is_ok_and(|metadata| metadata.blocks() == 0)
 }
 
-/// The first thing on the disk `name` that must not be lost: the running system, or one of `holds`.
+/// Describes any vital data on disk `name`: the running system, or the first match in `holds`.
 fn holder_of(name: &str, holds: &[PathBuf]) -> Option<String> {
     let system = ["/", "/boot", "/usr", "/var", "/home"].map(PathBuf::from);
     let is_on = |path: &PathBuf| disk::disks_beneath(path).contains(name);
@@ -331,14 +331,14 @@ fn signatures(disk: &Disk) -> Result<Vec<String>, PlanError> {
     let mut found: BTreeSet<String> = BTreeSet::new();
     found.extend(disk.partitions.iter().map(|name| format!("the partition {name}")));
     let words = ["-p", "-o", "export", "--", disk.path.as_str()];
-    // cron's own path does not include blkid's directory.
+    // Set `PATH`, because cron's default does not include blkid's directory.
     let probe = Invocation::new("blkid", words).variable("PATH", PATH).within(PROBE_LIMIT);
     let probe = probe.run(Input::Nothing, None).map_err(PlanError::Look)?;
     if probe.cut.is_none() && probe.ending == NOTHING_FOUND && probe.stdout.trim_ascii().is_empty() {
         return Ok(found.into_iter().collect());
     }
     if !probe.is_success() {
-        // An ambivalent result also means that the disk is not empty.
+        // An ambiguous or failed probe also counts as not empty.
         found.insert(format!("something unknown (blkid {})", probe.describe()));
     }
     for line in probe.text().lines() {

@@ -1,10 +1,9 @@
 //! Decides which plans, records and journals stay in the state directory, and removes the others.
 //!
-//! Built plans, the records and journals of runs, and journals of restores are all below `plans/`. Files that
-//! only an unfinished run needs are removed when it ends. The newest runs of each plan are kept, by the
-//! plan's name, and so are the newest built plans of each name, so that a plan that is built every night does
-//! not displace others. A built plan is never removed while a run of it is recorded or unfinished. The signed
-//! records in the repository (`plan::evidence`) are not touched.
+//! Built plans, run records, run journals and restore journals all live below `plans/`. Files that only an
+//! unfinished run needs are removed when it ends. The newest runs and built plans are kept per plan name, so
+//! that a plan built every night does not displace the others. A built plan is never removed while it has a
+//! recorded or unfinished run. The signed records in the repository (`plan::evidence`) are not touched.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -20,14 +19,14 @@ use crate::plan::error::PlanError;
 use crate::sys::error::SysError;
 use crate::sys::file::read_bounded;
 
-/// Runs of each plan that are kept: enough for predictions, which use the newest.
+/// Runs kept per plan name. This is enough for predictions, which use the newest runs.
 pub const RUNS_KEPT: usize = 50;
-/// Built plans of each name that are kept.
+/// Built plans kept per plan name.
 pub const PLANS_KEPT: usize = 100;
-/// The largest built plan whose name is read.
+/// Maximum size of a built plan that is read to find its name.
 const PLAN_MAX_BYTES: u64 = 256 << 20;
 pub const ID_LEN: usize = 64;
-/// The digits of the id that name the directory of its restores' journals.
+/// How many digits of the plan id are used to name the directory of restore journals.
 const SHORT_LEN: usize = 12;
 
 /// The directory for the restore journals of a run in progress.
@@ -73,8 +72,8 @@ struct CalledContent {
     name: String,
 }
 
-/// Removes old built plans called `name`, and returns their ids. The newest stay, and so do those that were
-/// applied or have an unfinished run. Unreadable files stay, too.
+/// Removes old built plans called `name`, and returns their ids. Keeps the newest plans, plans with a
+/// recorded or unfinished run, and unreadable files.
 pub fn prune_plans(state_dir: &Path, name: &str) -> Result<Vec<String>, PlanError> {
     let mut plans: BTreeMap<(SystemTime, String), PathBuf> = BTreeMap::new();
     for path in listed(state_dir)? {
@@ -82,7 +81,7 @@ pub fn prune_plans(state_dir: &Path, name: &str) -> Result<Vec<String>, PlanErro
         let changed = fs::metadata(&path).and_then(|stat| stat.modified());
         plans.insert((changed.unwrap_or(SystemTime::UNIX_EPOCH), id), path);
     }
-    // There cannot be too many plans of one name.
+    // If the total is within the limit, no single name can exceed it.
     if plans.len() <= PLANS_KEPT {
         return Ok(Vec::new());
     }
@@ -111,7 +110,7 @@ fn applied(state_dir: &Path) -> Result<BTreeSet<String>, PlanError> {
     Ok(records.iter().filter_map(|path| Some(read_one(path)?.plan)).collect())
 }
 
-/// The id of the built plan in the file `path`, from its name.
+/// Extracts a built plan's id from its file name.
 pub fn plan_of(path: &Path) -> Option<&str> {
     let id = path.file_name()?.to_str()?.strip_suffix(".json")?;
     (id.len() == ID_LEN && id.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(id)
@@ -123,11 +122,11 @@ pub fn runs(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
         let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
         name.starts_with("run-") && name.ends_with(".json")
     };
-    // Ids of runs begin with their time.
+    // Run ids start with a timestamp, so name order is chronological.
     Ok(listed(state_dir)?.into_iter().filter(is_run).collect())
 }
 
-/// All files about plans, sorted; none if there is no directory.
+/// The sorted contents of the plans directory; empty if it does not exist.
 pub fn listed(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
     let root = directory(state_dir);
     let failed = |error| PlanError::Look(SysError::at("list", &root, error));

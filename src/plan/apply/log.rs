@@ -27,38 +27,38 @@ pub enum Line {
     /// A person confirmed that a disk may be overwritten.
     Confirmed {
         disk: String,
-        /// How long the person was waited for, in seconds.
+        /// Seconds spent waiting for the confirmation.
         waited_seconds: f64,
     },
     /// A disk was checked, and is about to be overwritten for the first time.
     Overwriting {
-        /// Its name in actions.
+        /// The name by which actions refer to the disk.
         disk: String,
         #[serde(flatten)]
         begun: BegunDisk,
     },
-    /// Packs in cold storage are requested, with a person's consent.
+    /// Packs were requested from cold storage, with the user's consent.
     WarmUp {
         packs: u64,
-        /// Their size in bytes, which determines the price.
+        /// The packs' total size in bytes, which determines the price.
         bytes: u64,
         speed: String,
     },
-    /// The packs can be read.
+    /// The requested packs are now readable.
     Warm {
-        /// How long the store was waited for, in seconds.
+        /// Seconds spent waiting for the store.
         waited_seconds: f64,
     },
     Intent {
         step: String,
-        /// The number of the attempt, from 1.
+        /// The attempt number, counted from 1.
         attempt: u32,
     },
     Done {
         step: String,
-        /// Whether it was done now, before, or by hand.
+        /// Whether the step was done now, earlier, or by hand.
         how: How,
-        /// How long the machine took, in seconds.
+        /// Execution time in seconds.
         seconds: f64,
         #[serde(default, skip_serializing_if = "Option::is_none")]
         observation: Option<Observation>,
@@ -68,7 +68,7 @@ pub enum Line {
     Failed {
         step: String,
         attempt: u32,
-        /// How long the machine took, in seconds.
+        /// Execution time in seconds.
         seconds: f64,
         why: String,
     },
@@ -78,12 +78,12 @@ pub enum Line {
     },
 }
 
-/// A disk that this run has begun to overwrite, as it was at that time.
+/// The identity of a disk at the moment this run started to overwrite it.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct BegunDisk {
     /// The disk's identity; empty for an image.
     pub identity: DiskIdentity,
-    /// The boot in which this happened: a disk without a serial number may be a different one after the next.
+    /// The boot id at the time. A disk without a serial number cannot be recognised after a reboot.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub boot: Option<String>,
 }
@@ -92,22 +92,22 @@ pub struct BegunDisk {
 #[serde(rename_all = "kebab-case")]
 pub enum How {
     Now,
-    /// Its check found that it was done.
+    /// The step's check showed that it was already done.
     Already,
-    /// A person reported it as done.
+    /// The user declared the step done.
     Assumed,
 }
 
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Known {
-    /// How it was completed, and in how many seconds.
+    /// How the step was completed, and its duration in seconds.
     pub done: Option<(How, f64)>,
-    /// Whether it was started, and its result is unknown.
+    /// Whether the step was started but has no recorded result.
     pub in_doubt: bool,
     pub attempts: u32,
     pub why: Option<String>,
     pub begun: Option<Timestamp>,
-    /// Seconds the machine spent on attempts that failed.
+    /// Seconds spent on failed attempts.
     pub lost_seconds: f64,
 }
 
@@ -116,16 +116,16 @@ pub struct Past {
     pub run: String,
     pub began: Timestamp,
     pub sessions: u32,
-    /// Their duration in seconds, including waiting for people.
+    /// Total duration of the sessions in seconds, including time spent waiting for the user.
     pub seconds: f64,
     pub waited_seconds: f64,
     /// The seconds spent waiting for cold storage.
     pub warm_up_seconds: f64,
     pub steps: BTreeMap<String, Known>,
-    /// The target disks that it has begun to overwrite, by name.
+    /// The target disks that the run has started to overwrite, keyed by name.
     pub disks: BTreeMap<String, BegunDisk>,
     pub observations: Vec<Observation>,
-    /// Entries that were not restored exactly as they were.
+    /// The number of entries that were not restored exactly.
     pub incomplete: u64,
     pub is_over: bool,
     /// The last name given with `--once`.
@@ -133,7 +133,7 @@ pub struct Past {
 }
 
 impl Past {
-    /// Adds up the `records` of the journal at `path`, which must belong to `plan`.
+    /// Replays the `records` of the journal at `path`, which must belong to `plan`.
     pub fn read(records: &[Record], plan: &str, path: &Path) -> Result<Self, PlanError> {
         let broken = |why: String| PlanError::PastRun { path: path.to_owned(), why };
         let mut past = Past::default();
@@ -200,7 +200,7 @@ pub fn open(path: &Path, plan: &str) -> Result<(Journal, Option<Past>), PlanErro
         return Ok((Journal::create(path).map_err(failed)?, None));
     }
     let (journal, contents) = Journal::open(path).map_err(failed)?;
-    // A run that was interrupted before its first line was durable never began.
+    // A run interrupted before its first line was durable is treated as never started.
     if contents.records.is_empty() {
         return Ok((journal, None));
     }
@@ -215,7 +215,7 @@ pub fn note(journal: &Mutex<Journal>, clock: &dyn Clock, line: &Line) -> Result<
     journal.append(clock.now(), line).map(drop).map_err(failed)
 }
 
-/// Moves the journal at `from` to those of past runs.
+/// Archives the journal at `from` alongside the journals of past runs.
 pub fn put_away(from: &Path, run: &str) -> Result<PathBuf, PlanError> {
     let directory = from.parent().unwrap_or(Path::new(".")).to_owned();
     let to = directory.join(format!("run-{run}.journal"));

@@ -1,10 +1,11 @@
-//! Applies a plan: the only part of the planner that acts.
+//! Applies a plan. This is the only part of the planner that changes the target.
 //!
-//! `apply` takes the plan's lock, checks that the plan still fits, reads the journal of an interrupted run,
-//! asks for confirmation of disks, and passes the steps to `schedule`. A step's intent is recorded durably
-//! before it begins (`log`), and its result before any step that needs it. So after a crash, a step with an
-//! intent and no result is in doubt, and its own check decides whether it has to be repeated (`act`). At the
-//! end, mounts and devices are released, cleanup runs, a sandbox is verifiably removed, and a record kept.
+//! `apply` takes the plan's lock, checks that the plan is still valid, reads the journal of any interrupted
+//! run, asks the user to confirm disks, and passes the steps to `schedule`. A step's intent is recorded
+//! durably before it starts (`log`), and its result before any dependent step starts. After a crash, a step
+//! with an intent but no result is in doubt, and its own check decides whether to repeat it (`act`). At the
+//! end, cleanup commands run, mounts and devices are released, any sandbox is verifiably removed, and a
+//! record is written.
 
 pub mod act;
 pub mod begin;
@@ -32,7 +33,7 @@ use crate::plan::error::PlanError;
 use crate::repo::read::IndexedRepository;
 use crate::restore::cold::Warming;
 
-/// Choices of the person who applies a plan.
+/// The user's options for applying a plan.
 #[derive(Clone, Debug, Default)]
 pub struct Options {
     /// Only these steps, components or groups; all if empty.
@@ -41,7 +42,7 @@ pub struct Options {
     pub from: Option<String>,
     /// Stop after this step, component or group.
     pub until: Option<String>,
-    /// Apply it although snapshots, target or programs have changed.
+    /// Apply the plan even if snapshots, target or programs have changed.
     pub accept_changes: bool,
     /// Confirmations given in advance: disks by identity or device node, and this machine by its name.
     pub confirmed: Vec<String>,
@@ -49,24 +50,24 @@ pub struct Options {
     pub keep_sandbox: bool,
     /// Start over instead of continuing an interrupted run.
     pub restart: bool,
-    /// Steps that a person has checked and found done.
+    /// Steps that the user has verified as done.
     pub assume_done: Vec<String>,
     /// Steps in doubt that should be repeated.
     pub repeat: Vec<String>,
-    /// The name of this request: if a run with the same name has already succeeded, nothing is done.
+    /// An idempotency key: if a run with the same key has already succeeded, nothing is done.
     pub once: Option<String>,
 }
 
-/// The person who applies a plan: sees progress, confirms disks, enters secrets. Called by several threads.
+/// The user interface: shows progress, asks for confirmations and secrets. Called from several threads.
 pub trait Operator: Send + Sync {
     fn begun(&self, step: &Step, attempt: u32);
     fn ended(&self, step: &Step, ending: &schedule::Ending, seconds: f64);
     fn note(&self, text: &str);
-    /// Whether a person confirms, by typing its name, that `disk` may be overwritten.
+    /// Asks the user to confirm overwriting `disk` by typing its name.
     fn confirm(&self, disk: &disks::Candidate) -> bool;
-    /// Whether a person confirms, by typing its name, that the running system of `machine` may be changed.
+    /// Asks the user to confirm changes to the running system by typing the name of `machine`.
     fn confirm_system(&self, machine: &str, changes: &[String]) -> bool;
-    /// The secret of that name, if it is available.
+    /// The secret called `name`, if available.
     fn secret(&self, name: &str) -> Option<SecretText>;
 }
 
@@ -76,15 +77,15 @@ pub struct Context<'a> {
     pub indexed: &'a IndexedRepository,
     /// Where plans, journals and records are kept.
     pub state_dir: &'a Path,
-    /// This machine's directories with the repository and lifeboat's own files: their disks are protected.
+    /// Local directories that hold the repository or lifeboat's own files. Their disks are protected.
     pub holds: &'a [PathBuf],
-    /// The memory that each restore may use, in bytes, if it is limited.
+    /// The memory limit for each restore, in bytes.
     pub memory_limit: Option<u64>,
     pub operator: &'a dyn Operator,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
     pub clock: &'a dyn Clock,
-    /// The name of this machine, as records are signed with it.
+    /// The host name to put in signed records.
     pub host: &'a str,
 }
 
@@ -93,8 +94,8 @@ pub fn directory(state_dir: &Path) -> PathBuf {
     state_dir.join("plans")
 }
 
-/// Applies the plan; the record has the result, whatever it is. `warming` is a person's consent to warm up
-/// packs in cold storage; without it, a plan that needs any is not started.
+/// Applies the plan and returns its record, even if steps failed. `warming` is the user's consent to warm up
+/// packs in cold storage; without it, a plan that needs cold packs is not started.
 pub fn apply(context: &Context<'_>, warming: Option<&Warming<'_>>) -> Result<record::RunRecord, PlanError> {
     match session::Session::open(context)? {
         session::Opened::Session(session) => session.run(warming),

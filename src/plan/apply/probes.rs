@@ -1,4 +1,4 @@
-//! Runs checks after a restore, and retries them until their time limit.
+//! Runs checks after a restore, retrying each until it passes or times out.
 
 use std::fs::File;
 use std::io::{self, Read};
@@ -25,18 +25,18 @@ use crate::repo::tree::EntryKind;
 use crate::sys::http::{HttpClient, HttpOptions, HttpRequest};
 use crate::sys::namespace;
 
-/// The wait between two attempts.
+/// The delay between attempts.
 const PAUSE: Duration = Duration::from_millis(500);
 const CONNECT_LIMIT: Duration = Duration::from_secs(5);
-/// Most bytes that are read of a file that should contain a text.
+/// Maximum bytes of a file that are searched for the expected text.
 const FILE_MAX_BYTES: u64 = 64 << 20;
 const ANSWER_SHOWN_CHARS: usize = 200;
-/// Bytes of a file that are compared at a time.
+/// Buffer size for comparing files.
 const COMPARED_BYTES: usize = 64 << 10;
-/// Most differences that are listed.
+/// Maximum differences listed.
 const TOLD: usize = 5;
 
-/// Repeats a check until it succeeds or its time is over.
+/// Repeats a check until it succeeds or times out.
 pub fn verify(runner: &Runner<'_>, verify: &Verify) -> Result<(), StepError> {
     let context = runner.shared.context;
     let until = Instant::now() + Duration::from_secs(verify.within_seconds);
@@ -71,7 +71,7 @@ fn once(runner: &Runner<'_>, probe: &Probe) -> Result<(), StepError> {
     }
 }
 
-/// Checks the answer of `who`: the exact text, or a text that it must contain.
+/// Checks that `text`, the output of `who`, equals `expect` and includes `contains`.
 fn answers(who: &str, text: &str, expect: Option<&str>, contains: Option<&str>) -> Result<(), StepError> {
     let fault = match (expect, contains) {
         (Some(expect), _) if expect.trim() != text.trim() => format!("not {expect:?}"),
@@ -81,7 +81,7 @@ fn answers(who: &str, text: &str, expect: Option<&str>, contains: Option<&str>) 
     Err(StepError::failed(format!("{who} answered {:?}, {fault}", short(text))))
 }
 
-/// The part of an answer that an error shows.
+/// Truncates output for use in an error message.
 fn short(text: &str) -> String {
     text.trim().chars().take(ANSWER_SHOWN_CHARS).collect()
 }
@@ -166,7 +166,7 @@ fn compare_all(runner: &Runner<'_>, paths: &[Compared], exclude: &[String]) -> R
     Err(StepError::failed(format!("not as in the snapshot: {}{more}", differences.join(", "))))
 }
 
-/// Compares one path byte for byte; additional files in the target do not count.
+/// Compares one path byte for byte, ignoring extra files in the target.
 fn compare(
     context: &Context<'_>,
     snapshot: &Snapshot,
@@ -188,7 +188,7 @@ fn compare(
         _ => {
             // Attachments are never restored as files.
             let exclude = [exclude, &["/.lifeboat".to_owned()]].concat();
-            // Patterns that cannot be parsed were refused when the plan was built.
+            // Invalid patterns were rejected when the plan was built.
             let excluded = Patterns::new(&exclude).unwrap_or_default();
             let options = DiffOptions { contents_only: true, read_contents: true, without_attachments: true };
             let mut see = |change: Change| {

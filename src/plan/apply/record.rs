@@ -15,7 +15,7 @@ use crate::sys::file::{atomic_write, read_bounded};
 
 pub const SCHEMA: &str = "lifeboat.plan-run/1";
 const RECORD_MAX_BYTES: u64 = 64 << 20;
-/// The number of records used for predictions: the newest.
+/// How many of the newest records are used for predictions.
 const LEARNT_FROM: usize = 200;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -28,29 +28,29 @@ pub struct RunRecord {
     pub finished: Timestamp,
     /// `done`, `partial`, `failed`, `waiting` or `unfinished`.
     pub outcome: Outcome,
-    /// The number of sessions; more than one if it was interrupted.
+    /// The number of sessions; more than one if the run was interrupted.
     pub sessions: u32,
     pub machine_seconds: f64,
     pub waited_seconds: f64,
-    /// Seconds that cold storage was waited for.
+    /// Seconds spent waiting for cold storage.
     #[serde(default)]
     pub warm_up_seconds: f64,
     /// The expected time for the whole run.
     pub predicted: Estimate,
     pub steps: Vec<StepRecord>,
     pub verdicts: Vec<Verdict>,
-    /// Errors at the end: during cleanup, or when releasing or removing.
+    /// Errors at the end of the run, such as in cleanup, releasing devices or removing the sandbox.
     pub warnings: Vec<String>,
     pub sandbox: Option<Removal>,
     /// The hash of the journal's last line.
     pub journal: String,
-    /// The location of its signed copy in the repository; none if it could not be signed.
+    /// The location of this record's signed copy in the repository; `None` if signing failed.
     #[serde(default)]
     pub evidence: Option<String>,
     pub observations: Vec<Observation>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub once: Option<String>,
-    /// Whether an earlier run with the same `--once` name has done it, and this one nothing; never stored.
+    /// True if nothing ran because a run with the same `--once` name had succeeded. Never stored.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub done_before: bool,
 }
@@ -63,14 +63,14 @@ pub enum Outcome {
     Partial,
     /// A step failed, and those that depend on it were not started.
     Failed,
-    /// A step needs a person.
+    /// A step needs user intervention.
     Waiting,
-    /// All selected steps are done, but not all of the plan.
+    /// All selected steps are done, but the plan has other steps left.
     Unfinished,
 }
 
 impl Outcome {
-    /// The kind of failure; none if it succeeded.
+    /// The kind of failure; `None` on success.
     pub fn kind(self) -> Option<ErrorKind> {
         match self {
             Outcome::Done | Outcome::Unfinished => None,
@@ -99,7 +99,7 @@ pub struct StepRecord {
     /// `done`, `already`, `assumed`, `failed`, `waiting`, `skipped` or `left`.
     pub state: String,
     pub attempts: u32,
-    /// The machine's time in seconds, for all attempts together.
+    /// Total execution time of all attempts, in seconds.
     pub seconds: f64,
     pub predicted: Option<Estimate>,
     pub why: Option<String>,
@@ -128,7 +128,7 @@ pub fn read_all(state_dir: &Path) -> Result<Vec<RunRecord>, PlanError> {
     Ok(newest.iter().filter_map(|path| read_one(path)).collect())
 }
 
-/// The record in this file, if it is a valid one.
+/// Reads the record at `path`; `None` if it is unreadable or invalid.
 pub fn read_one(path: &Path) -> Option<RunRecord> {
     let record: RunRecord = serde_json::from_slice(&read_bounded(path, RECORD_MAX_BYTES).ok()?).ok()?;
     (record.schema == SCHEMA).then_some(record)
@@ -138,18 +138,18 @@ pub fn path_of(state_dir: &Path, run: &str) -> PathBuf {
     directory(state_dir).join(format!("run-{run}.json"))
 }
 
-/// The newest successful run of `plan` with this `--once` name. The command that requested it may have been
-/// killed while the run continued to its end; without this, everything would be done twice.
+/// The newest successful run of `plan` with this `--once` name. The requesting command may have been killed
+/// while the run carried on to completion; without this lookup, everything would be done twice.
 pub fn done_once(state_dir: &Path, plan: &str, once: &str) -> Result<Option<RunRecord>, PlanError> {
     let is_it = |record: &RunRecord| {
-        // A run that was only partly successful should rather be repeated.
+        // A partly successful run does not count, so that it is repeated.
         let is_well = matches!(record.outcome, Outcome::Done | Outcome::Unfinished);
         is_well && record.plan == plan && record.once.as_deref() == Some(once)
     };
     Ok(read_all(state_dir)?.into_iter().rev().find(is_it))
 }
 
-/// Times of steps in past runs, oldest first.
+/// Step timings from past runs, oldest first.
 pub fn history(state_dir: &Path) -> Result<Vec<Observation>, PlanError> {
     Ok(read_all(state_dir)?.into_iter().flat_map(|record| record.observations).collect())
 }

@@ -11,9 +11,9 @@ use crate::plan::artefact::Work;
 use crate::sys::disk;
 use crate::system::action::CommandLine;
 
-/// How long an image may stay attached after it was detached, because another program may be reading it.
+/// How long to wait for a detach to take effect, as another program may still be reading the image.
 const PATIENCE: Duration = Duration::from_secs(10);
-/// The time between two checks of a loop device.
+/// The interval for polling a loop device.
 const PACE: Duration = Duration::from_millis(50);
 
 /// Releases the run's volatile steps in reverse order, and detaches images. Returns failures.

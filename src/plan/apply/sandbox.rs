@@ -1,10 +1,10 @@
 //! Sandboxes: a separate directory or image, isolated commands, and a verified removal.
 //!
-//! Files are written beneath the root by the restore itself, which follows no link out of it. Commands run in
-//! namespaces that one process keeps open: they have their own loopback network, see no other processes, and
-//! can write only below the root. `/run`, the temporary directories and `/dev` are replaced by empty ones, so
-//! that sockets of the machine's services cannot be reached. When the run ends, even by a crash, the
-//! process's standard input ends, so the process ends too, and the kernel kills everything in its namespaces.
+//! The restore itself writes files beneath the root, and never follows a link out of it. Commands run in
+//! namespaces that a holder process keeps open: they have their own loopback network, see no other processes,
+//! and can write only below the root. `/run`, the temporary directories and `/dev` are replaced with fresh
+//! ones, so that the sockets of the host's services are unreachable. When the run ends, even in a crash, the
+//! holder's stdin closes. The holder then exits, and the kernel kills everything in its namespaces.
 //!
 //! This guards against mistakes and stray connections, not against malicious programs that run as root.
 
@@ -26,7 +26,7 @@ use crate::system::action::{Action, CommandLine, Stage};
 /// The component whose steps create a sandbox.
 pub const COMPONENT: &str = "sandbox";
 
-/// Sets up the namespaces, reports that they are ready, and waits until its standard input ends.
+/// A script that sets up the namespaces, prints `ready`, and waits until its stdin closes.
 const HOLD: &str = r#"
 set -e
 cd /
@@ -62,20 +62,20 @@ ip link set lo up
 echo ready
 exec cat > /dev/null
 "#;
-/// Whether the image `$1`, and nothing else of this machine, is mounted at `$0`.
+/// A shell test that the file system mounted at `$0` is the image `$1` and not something else.
 const MOUNTED: &str = "{ at=$(findmnt -nvro SOURCE --mountpoint \"$0\" | tail -n 1) && test -n \"$at\" && \
                        test \"$(cat \"/sys/class/block/${at##*/}/loop/backing_file\")\" = \
                        \"$(readlink -f \"$1\")\"; }";
-/// Time limit for creating and ending the namespaces.
+/// How long to wait for the namespaces to shut down.
 const PATIENCE: Duration = Duration::from_secs(30);
 /// Capabilities that commands in a sandbox never have, not even as root.
 const WITHOUT: &str = "-mknod,-sys_rawio,-sys_module,-sys_boot,-sys_time,-syslog,-mac_admin,-audit_control";
 
-/// The namespaces for commands; they end when this is dropped.
+/// The namespaces in which commands run. They are destroyed on drop.
 #[derive(Debug)]
 pub struct Confinement {
     holder: Child,
-    /// Closed when this process ends, in whatever way.
+    /// The holder's stdin, which closes when this process exits, for whatever reason.
     _stdin: ChildStdin,
     /// The process whose namespaces are entered.
     inside: u32,
@@ -100,7 +100,7 @@ impl Confinement {
         let read = BufReader::new(stdout).read_line(&mut line);
         if read.is_err() || line.trim() != "ready" {
             let mut said = String::new();
-            // Its message is optional; it is certainly not ready.
+            // The holder failed to start. Collecting its error message is best effort.
             let _ = holder.kill();
             if let Some(mut stderr) = holder.stderr.take() {
                 let _ = io::Read::read_to_string(&mut stderr, &mut said);
@@ -114,7 +114,7 @@ impl Confinement {
         Ok(Self { holder, _stdin: stdin, inside })
     }
 
-    /// The words before a command that run it inside; for `chroot`, with the file systems of a system.
+    /// The prefix that runs a command in the sandbox. With `chroot`, it also mounts `/dev`, `/proc` etc.
     pub fn enter(&self, chroot: Option<&str>) -> Vec<String> {
         let inside = self.inside.to_string();
         let mut words = vec!["nsenter", "--target", &inside];
@@ -129,15 +129,15 @@ impl Confinement {
         words
     }
 
-    /// The process that has the sandbox's network.
+    /// The PID of a process in the sandbox's network namespace.
     pub fn network(&self) -> u32 {
         self.inside
     }
 
-    /// Ends everything that runs inside; returns whether that succeeded.
+    /// Kills every process in the sandbox; returns whether that succeeded.
     pub fn end(mut self) -> bool {
         let inside = self.inside;
-        // The first process of its namespace: the kernel kills the others with it.
+        // Killing the holder kills the namespace's PID 1, and the kernel then kills the rest.
         let _ = self.holder.kill();
         let _ = self.holder.wait();
         let begun = Instant::now();
@@ -181,9 +181,9 @@ pub fn image_actions(image: &Image, root: &str) -> Vec<Action> {
 /// The result of removing a sandbox. Part of `lifeboat.plan-run/1`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, serde::Deserialize)]
 pub struct Removal {
-    /// Things that were verified to be gone.
+    /// Resources that were verified to be gone.
     pub verified: Vec<String>,
-    /// Things that still exist.
+    /// Resources that still exist.
     pub left: Vec<String>,
 }
 
@@ -197,7 +197,7 @@ pub fn remove(target: &Target, was_there: bool, ended: Option<bool>) -> Removal 
         see("its processes and network".into(), ended);
     }
     let root = Path::new(&target.root);
-    // Mounted file systems belong to somebody else. If mounts cannot be read, there may be one.
+    // Never delete inside a mount, which is not ours. If mounts cannot be listed, assume there is one.
     let is_free = Mounts::of_system().is_ok_and(|mounts| mounts.at_or_below(root).is_empty());
     see(format!("mounts at {}", target.root), is_free);
     if is_free {
@@ -212,7 +212,7 @@ pub fn remove(target: &Target, was_there: bool, ended: Option<bool>) -> Removal 
         let attached = disks().map_or(true, |all| all.iter().any(|disk| disk.is_backed_by(&file)));
         see(format!("the loop device of {}", image.path), !attached);
         if !attached && is_free {
-            // The result is verified in any case.
+            // Ignore the error: the next line checks whether the file is gone.
             let _ = std::fs::remove_file(&file);
             see(image.path.clone(), !file.exists());
         }

@@ -1,7 +1,8 @@
-//! Runs steps in parallel, each as soon as its needs are done, and records each before and after.
+//! Runs steps in parallel as their dependencies finish, recording the start and result of each.
 //!
-//! One thread decides, and records what begins and how it ends; workers execute. After a failure that stops
-//! the run, an error of the journal, or an interrupt, no step begins, and those in progress are waited for.
+//! One thread schedules steps and records their starts and results; workers execute them. After a halting
+//! failure, a journal error or an interrupt, no new step starts, and the scheduler waits for the running
+//! ones.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::mpsc::{self, Sender};
@@ -17,7 +18,7 @@ use crate::plan::error::PlanError;
 use crate::plan::file::model::OnFailure;
 use crate::plan::predict::Observation;
 
-/// The time between two checks for an interrupt, during a wait.
+/// How often to check for an interrupt while waiting.
 const POLL: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Debug, PartialEq)]
@@ -25,7 +26,7 @@ pub enum Ending {
     Done(How),
     Failed(String),
     Waiting(String),
-    /// A step that it needs is not done.
+    /// The step did not run, because a dependency is not done or the run was halted.
     Skipped(String),
 }
 
@@ -33,7 +34,7 @@ pub enum Ending {
 pub enum StepError {
     Failed {
         why: String,
-        /// Whether only a person can solve it.
+        /// Whether the failure needs user intervention.
         needs_person: bool,
     },
     Interrupted,
@@ -50,7 +51,7 @@ impl StepError {
         StepError::Failed { why, needs_person: false }
     }
 
-    /// A step that waits for a person to do or say this.
+    /// An error for a step that is waiting for the user; `why` says what they must do.
     pub fn waiting(why: String) -> Self {
         StepError::Failed { why, needs_person: true }
     }
@@ -61,7 +62,7 @@ pub struct Progress {
     pub known: BTreeMap<String, Known>,
     /// Results of the steps that were not completed in this session.
     pub endings: BTreeMap<String, Ending>,
-    /// Start and end of each step of this session, in seconds from its beginning.
+    /// Start and end time of each step, in seconds from the start of this session.
     pub times: BTreeMap<String, (f64, f64)>,
     pub observations: Vec<Observation>,
     halted: bool,
@@ -108,7 +109,7 @@ impl Schedule<'_> {
                 if going == 0 {
                     break;
                 }
-                // A sender exists as long as this object, so a worker always answers.
+                // `tell` is still alive, so `recv` cannot fail.
                 let Ok(result) = told.recv() else { break };
                 going -= 1;
                 match self.take(result, progress) {
@@ -148,7 +149,7 @@ impl Schedule<'_> {
         })
     }
 
-    /// True if the step has ended, or will not be run because of one that it needs.
+    /// True if the step has ended, or will not run because a dependency will not complete.
     fn is_over(&self, progress: &Progress, id: &str) -> bool {
         let will_not_run = |step: &Step| {
             step.needs.iter().any(|need| !is_done(progress, need) && self.is_over(progress, need))
@@ -159,7 +160,8 @@ impl Schedule<'_> {
             || self.context.plan.step(id).is_none_or(will_not_run)
     }
 
-    /// A need of the step that is not done. Volatile needs are repeated in each session, for done steps too.
+    /// Finds an unfinished dependency of `step`. Indirect dependencies are searched too, because a volatile
+    /// step must be repeated in each session even if the steps in between are done.
     fn lacking<'s>(&'s self, progress: &Progress, step: &'s Step) -> Option<&'s str> {
         if let Some(need) = step.needs.iter().find(|need| !is_done(progress, need)) {
             return Some(need);
@@ -204,13 +206,13 @@ impl Schedule<'_> {
                 (self.begun.elapsed().as_secs_f64(), 0.0, Err(StepError::Interrupted))
             };
             let (began, seconds, acted) = acted;
-            // The loop above waits for every worker, and can only have ended by a panic.
+            // Sending can fail only if the scheduling loop panicked, since it waits for every worker.
             let _ = tell.send(Answer { id: step.id.clone(), attempt, began, seconds, acted });
         });
         Ok(())
     }
 
-    /// Waits; returns false if the run was interrupted in the meantime.
+    /// Sleeps for `delay`; returns false if the run was interrupted.
     fn wait(&self, delay: Duration) -> bool {
         let begun = Instant::now();
         while begun.elapsed() < delay && !self.context.interrupt.is_set() {
@@ -219,7 +221,7 @@ impl Schedule<'_> {
         !self.context.interrupt.is_set()
     }
 
-    /// Records how a step ended; returns the step, the attempt and the wait if it has to be retried.
+    /// Records a step's result. If a retry is due, returns the step, attempt number and delay.
     fn take(
         &self,
         result: Answer,
@@ -244,7 +246,7 @@ impl Schedule<'_> {
                 Ok(None)
             }
             Err(StepError::Failed { why, needs_person }) => {
-                // If a person is needed, it stays in doubt, so that the next run asks again.
+                // A step that needs the user stays in doubt, so that the next run asks again.
                 if !needs_person {
                     let line = Line::Failed { step: id.clone(), attempt, seconds, why: why.clone() };
                     self.shared.note(&line)?;

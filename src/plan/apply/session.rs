@@ -1,4 +1,4 @@
-//! One session of a run, from the lock to the record. An interrupted run has several.
+//! One session of a run, from taking the lock to writing the record. A resumed run has several.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
@@ -30,7 +30,7 @@ use crate::sys::lock::{Lock, LockError};
 use crate::sys::process;
 use crate::system::action::{Bindings, Operation};
 
-/// A session of a run, which has the plan's lock.
+/// A session of a run. Holds the plan's lock.
 pub struct Session<'a> {
     context: &'a Context<'a>,
     chosen: BTreeSet<String>,
@@ -45,16 +45,16 @@ pub struct Session<'a> {
     _lock: Lock,
 }
 
-/// A run to carry out, or one that needs nothing more.
+/// The result of opening a session.
 pub enum Opened<'a> {
-    /// There is something to do.
+    /// There is work to do.
     Session(Box<Session<'a>>),
     /// The run was requested with `--once` and has succeeded before.
     Past(Box<RunRecord>),
 }
 
 impl<'a> Session<'a> {
-    /// Takes the lock, checks that the plan fits, and reads what earlier sessions did.
+    /// Takes the lock, checks that the plan is still valid, and reads what earlier sessions did.
     pub fn open(context: &'a Context<'a>) -> Result<Opened<'a>, PlanError> {
         let begun = Instant::now();
         let plans = directory(context.state_dir);
@@ -74,7 +74,7 @@ impl<'a> Session<'a> {
             log::put_away(&path, &run)?;
             keep::end(context.state_dir, id)?;
         }
-        // An earlier run refused before its first step has changed nothing, so everything must still fit.
+        // A run that stopped before its first step changed nothing, so all preconditions must still hold.
         let opened = if path.exists() { Some(log::open(&path, id)?) } else { None };
         let begun_before = opened.as_ref().and_then(|(_, past)| past.as_ref());
         let is_begun = begun_before.is_some_and(|past| !past.steps.is_empty());
@@ -112,7 +112,7 @@ impl<'a> Session<'a> {
         Ok(Opened::Session(Box::new(session)))
     }
 
-    /// Runs the steps; `warming` is a person's consent to warm up cold storage.
+    /// Runs the steps; `warming` is the user's consent to warm up cold storage.
     pub fn run(mut self, warming: Option<&Warming<'_>>) -> Result<RunRecord, PlanError> {
         let context = self.context;
         let line = Line::Begin {
@@ -144,7 +144,7 @@ impl<'a> Session<'a> {
         if result.is_ok() {
             self.cleanup(&shared);
         }
-        // Programs in a sandbox may use what has to be released.
+        // Stop the sandbox's programs first, as they may be using the mounts about to be released.
         let ended = lock(&shared.confinement)
             .take()
             .map(|confinement| Arc::into_inner(confinement).is_none_or(Confinement::end));
@@ -178,7 +178,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Forgets volatile steps that an unfinished step needs: they ended with the last session.
+    /// Reschedules volatile steps that unfinished steps need: their effects ended with the last session.
     fn forget_volatile(&mut self) {
         let plan = self.context.plan;
         let mut wanted: BTreeSet<&str> = BTreeSet::new();
@@ -198,7 +198,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Checks that every need of a selected step is selected too, or done.
+    /// Checks that every dependency of a selected step is either selected or done.
     fn needs_are_met(&self) -> Result<(), PlanError> {
         let steps = &self.context.plan.content.steps;
         for step in steps.iter().filter(|step| self.chosen.contains(&step.id)) {
@@ -216,7 +216,7 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Asks a person to confirm every disk that has not been overwritten yet.
+    /// Asks the user to confirm every disk that the remaining steps overwrite.
     fn confirm_disks(&mut self) -> Result<(), PlanError> {
         let content = &self.context.plan.content;
         let mut names: BTreeSet<&str> = BTreeSet::new();
@@ -248,9 +248,9 @@ impl<'a> Session<'a> {
         Ok(())
     }
 
-    /// Asks a person to confirm that this machine may be changed, once for all sessions of a run.
+    /// Asks the user to confirm that this machine may be changed, once per run rather than per session.
     fn confirm_system(&mut self) -> Result<(), PlanError> {
-        // Its configuration may be the lost host's, and name that one.
+        // Use the real host name: the configuration may come from the lost host and carry its name.
         let (context, machine) = (self.context, &process::host_name());
         let changes = changes::changes(context.plan);
         if changes.is_empty() || !self.past.steps.is_empty() {
@@ -314,7 +314,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Whether some steps of the plan were neither done nor requested, so that the run has not ended.
+    /// Whether the plan has steps that are neither done nor selected, which keeps the run open.
     fn is_unfinished(&self) -> bool {
         let steps = &self.context.plan.content.steps;
         steps.iter().any(|step| !self.chosen.contains(&step.id) && !is_done(&self.progress, &step.id))
@@ -340,7 +340,7 @@ impl<'a> Session<'a> {
 
     fn outcome(&self) -> Outcome {
         let endings = self.progress.endings.values();
-        // What is not as it was is told at once, even if the plan has more steps.
+        // Report incomplete entries at once, even if the plan has steps left.
         let mut outcome = if self.past.incomplete > 0 {
             Outcome::Partial
         } else if self.is_unfinished() {
@@ -370,7 +370,7 @@ impl<'a> Session<'a> {
     /// Writes the record, and archives the journal if the run has ended.
     fn finish(mut self, removal: Option<Removal>) -> Result<RunRecord, PlanError> {
         let outcome = self.outcome();
-        // The contents of a sandbox are gone with it, so the next run starts over.
+        // Removing a sandbox destroys its contents, so the next run must start over.
         let has_ended = matches!(outcome, Outcome::Done | Outcome::Partial) && !self.is_unfinished();
         let is_over = has_ended || removal.is_some();
         self.note(&Line::End { outcome: outcome.word().to_owned() })?;
@@ -387,7 +387,7 @@ impl<'a> Session<'a> {
         Ok(record)
     }
 
-    /// Signs the record and stores it in the repository, where it outlives this machine. Failures are noted.
+    /// Signs the record and stores it in the repository, to outlive this machine. Failure is a warning.
     fn sign(&self, record: &mut RunRecord) -> Result<(), PlanError> {
         let journal = std::fs::read(&self.path);
         let journal = journal.map_err(|error| PlanError::Journal(SysError::at("read", &self.path, error)))?;
@@ -437,7 +437,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// The name of a `--once` request. A person who continues the run by hand completes that request too.
+    /// The run's `--once` name. It is inherited, so resuming the run by hand completes that request too.
     fn once(&self) -> Option<String> {
         self.context.options.once.clone().or_else(|| self.past.once.clone())
     }
@@ -467,7 +467,7 @@ impl<'a> Session<'a> {
         }
     }
 
-    /// Whether the objectives were met. Time spent waiting for people counts.
+    /// Whether the recovery time objectives were met, including time spent waiting for the user.
     fn verdicts(&self, total_seconds: f64) -> Vec<Verdict> {
         let content = &self.context.plan.content;
         let mut ends: BTreeMap<&str, f64> = BTreeMap::new();

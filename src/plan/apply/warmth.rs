@@ -1,8 +1,8 @@
 //! Warms up cold storage before a run, so that every pack can be read before the first step writes anything.
 //!
-//! Warming up costs money and takes hours, so it needs consent, which is recorded in the journal together
-//! with the packs. The store remembers what was requested, so a run that was interrupted, or did not wait,
-//! continues with the same command, and nothing is paid for twice (`restore::cold`).
+//! Warming up costs money and takes hours, so it needs consent, which is recorded in the journal along with
+//! the pack count. The store remembers what was requested. A run that was interrupted, or did not wait, can
+//! therefore be resumed with the same command without paying twice (`restore::cold`).
 
 use std::collections::BTreeSet;
 

@@ -1,9 +1,9 @@
 //! Turns the dumps in a snapshot into steps that load and compare them.
 //!
-//! On a running machine (`running-system`), all kinds are loaded into its servers. In a sandbox, whose
-//! sockets would lead to a server outside, a server is started for the run (`system::database::throwaway`),
-//! and databases that are files are restored below the root. While a machine is being rebuilt, none of its
-//! servers is running, so only databases that are files are restored.
+//! On a running machine (`running-system`), every kind of dump is loaded into the machine's servers. A
+//! sandbox must not use those servers, so a temporary one is started for the run
+//! (`system::database::throwaway`), and file-based databases are restored below the root. A machine that is
+//! being rebuilt has no servers running, so only file-based databases are restored.
 
 use std::path::Path;
 
@@ -26,10 +26,10 @@ use crate::system::database::spec::Engine;
 use crate::system::database::throwaway::Throwaway;
 
 const REPLACE: &str = "replace";
-/// The method for a rescue that continues, and may have loaded the databases before; not for plan files.
+/// The method for a resumed rescue, which may already have loaded databases. Not valid in plan files.
 pub const RESUME: &str = "resume";
 
-/// The port of a server whose dump does not include one.
+/// The default port, used if the dump does not record one.
 const POSTGRES_PORT: u16 = 5432;
 const MYSQL_PORT: u16 = 3306;
 
@@ -94,7 +94,7 @@ fn server(
     dump: &Attachment,
     others: &[Throwaway],
 ) -> Result<Option<Throwaway>, PlanError> {
-    // Programs of MySQL can dump MariaDB.
+    // A dump made with MySQL's tools may come from a MariaDB server.
     let is_mariadb = dump.version.as_ref().is_some_and(|version| version.contains("MariaDB"));
     let engine = dump.engine.as_deref().and_then(Engine::parse);
     let engine = engine.map(|it| if it == Engine::Mysql && is_mariadb { Engine::Mariadb } else { it });
@@ -160,7 +160,7 @@ fn target(making: &Making<'_>, dump: &Attachment, replace: bool) -> Result<Targe
     let kind = making.file.target.kind;
     let path =
         dump.details.get("path").filter(|_| matches!(dump.engine.as_deref(), Some("sqlite" | "redis")));
-    // Dumps for a server always go to the machine's own, wherever files are restored.
+    // Server dumps always go to this machine's own server, wherever files are restored.
     if kind == TargetKind::RunningSystem && (making.root == "/" || path.is_none()) {
         return Ok(target);
     }
@@ -172,7 +172,7 @@ fn target(making: &Making<'_>, dump: &Attachment, replace: bool) -> Result<Targe
         )));
     };
     Ok(match kind {
-        // The tools of the machine that is being rebuilt, not those of the rescue system.
+        // Use the tools of the machine being rebuilt, not those of the rescue system.
         TargetKind::BareMetal => Target { chroot: Some(making.root.to_owned()), ..target },
         _ => {
             let path = format!("{}{path}", making.root.trim_end_matches('/'));
@@ -181,7 +181,7 @@ fn target(making: &Making<'_>, dump: &Attachment, replace: bool) -> Result<Targe
     })
 }
 
-/// The manifest recorded with a dump for comparison, if the dump is complete.
+/// The manifest used to verify a loaded dump; `None` if it is absent or damaged.
 fn manifest_of(
     context: &Context<'_>,
     making: &Making<'_>,
@@ -194,7 +194,7 @@ fn manifest_of(
     let reading = reading(context.indexed, context.interrupt);
     match cat(&reading, snapshot, &SnapPath::parse(path.as_bytes())?, &mut bytes) {
         Err(error) if error.kind() == ErrorKind::Damage => {
-            // The databases can be loaded all the same.
+            // The databases can still be loaded without the manifest.
             let text = format!("{} cannot be compared with its dump: {}", dump.name, chain(&error));
             context.monitor.event(Event::Warning(&text));
             return Ok(None);

@@ -1,4 +1,4 @@
-//! Makes the forecast for a plan.
+//! Computes the forecast for a plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -15,11 +15,11 @@ use crate::restore::source::{PackRef, Source as _};
 use crate::store::archive::{ArchiveClass, WarmUpSpeed};
 use crate::text::format::counted;
 
-/// The beginning of the warning about components without a check.
+/// The prefix of the warning about components without a check.
 pub const UNVERIFIED: &str = "no check verifies";
-/// Bytes that a short measurement reads.
+/// Bytes read to measure the repository's speed.
 const MEASURED_BYTES: u64 = 8 << 20;
-/// A smaller amount says nothing: it comes from a cache, not from the repository.
+/// Minimum bytes for a valid measurement. A smaller read would time a cache, not the repository.
 const MEASURED_LEAST_BYTES: u64 = 512 << 10;
 
 /// The forecast for `content`; `missing` are programs that are not installed.
@@ -96,7 +96,7 @@ fn cold(context: &Context<'_>, content: &Content) -> Result<(Vec<WarmUp>, Option
     Ok((cold.collect(), longest))
 }
 
-/// The repository and the kind of target, which determine the speed.
+/// A key made of the repository and target kind, which together determine restore speed.
 pub fn place_of(content: &Content) -> String {
     let kind = match content.target.kind {
         TargetKind::BareMetal => "bare-metal",
@@ -116,7 +116,7 @@ pub fn load_of(step: &Step, content: &Content) -> Load {
     };
     match &step.work {
         Work::Files(files) => of(files),
-        // Everything that was restored is compared.
+        // A checksum step reads everything that its component restored.
         Work::Verify(_) if method_of(step) == "verify-checksum" => {
             let own = content.steps.iter().filter(|other| other.component == step.component);
             own.fold(Load::default(), |sum, other| match &other.work {
@@ -131,7 +131,7 @@ pub fn load_of(step: &Step, content: &Content) -> Load {
     }
 }
 
-/// How many times slower than a standard machine this one reads the repository, if no past run tells.
+/// Measures this machine's read slowdown against a reference machine, unless past runs give timings.
 fn measured(context: &Context<'_>, content: &Content, place: &str) -> Option<f64> {
     if context.history.iter().any(|one| one.method == "files" && one.place == place) {
         return None;
@@ -145,7 +145,7 @@ fn measured(context: &Context<'_>, content: &Content, place: &str) -> Option<f64
     measure(context, files).filter(|factor| factor.is_finite())
 }
 
-/// How many times slower than on a standard machine the beginning of `files` is fetched and decrypted here.
+/// Fetches and decrypts the start of `files`, and returns the slowdown against a reference machine.
 fn measure(context: &Context<'_>, files: &Files) -> Option<f64> {
     let source = RepositorySource::new(context.indexed).ok()?;
     let rows = context.indexed.index().packs();

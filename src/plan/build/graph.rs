@@ -1,4 +1,4 @@
-//! Orders components and steps by their needs.
+//! Sorts components and steps into dependency order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,8 +7,8 @@ use crate::plan::artefact::Step;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::Component;
 
-/// The needs of each component: its own `needs`, all of its group with a lower `order`, and, for a
-/// bare-metal restore (`is_bare`), the disks and file systems below it.
+/// The dependencies of each component: its own `needs`, members of its group with a lower `order`, and, for a
+/// bare-metal restore (`is_bare`), the underlying disks and file systems.
 pub fn needs(components: &BTreeMap<String, Component>, is_bare: bool) -> BTreeMap<String, BTreeSet<String>> {
     let of_kind = |kind: &'static str| {
         components.iter().filter(move |(_, other)| other.kind == kind).map(|(name, _)| name.clone())
@@ -34,7 +34,7 @@ pub fn needs(components: &BTreeMap<String, Component>, is_bare: bool) -> BTreeMa
         .collect()
 }
 
-/// The components, each after those that it needs, and otherwise sorted by name.
+/// The components in dependency order, with ties broken by name.
 pub fn order(needs: &BTreeMap<String, BTreeSet<String>>) -> Result<Vec<String>, PlanError> {
     let all: Vec<_> = needs.iter().collect();
     let ordered = by_need(&all, |(name, _)| name.as_str(), |(_, needs)| needs.iter().map(String::as_str));
@@ -45,14 +45,14 @@ pub fn order(needs: &BTreeMap<String, BTreeSet<String>>) -> Result<Vec<String>, 
     Ok(ordered.into_iter().map(|at| all[at].0.clone()).collect())
 }
 
-/// The steps of a component that none of its others needs. Other components wait for these.
+/// A component's final steps, which none of its other steps needs. Dependent components wait for them.
 pub fn ends_of(steps: &[Step], component: &str) -> Vec<String> {
     let own: Vec<&Step> = steps.iter().filter(|step| step.component == component).collect();
     let is_waited_for = |id: &str| own.iter().any(|step| step.needs.iter().any(|need| need == id));
     own.iter().filter(|step| !is_waited_for(&step.id)).map(|step| step.id.clone()).collect()
 }
 
-/// Sorts `steps` so that each comes after those that it needs, and otherwise keeps their order.
+/// Sorts `steps` into dependency order, otherwise preserving their order.
 pub fn sort(steps: Vec<Step>) -> Result<Vec<Step>, PlanError> {
     let ids: BTreeSet<&str> = steps.iter().map(|step| step.id.as_str()).collect();
     let lacking = steps.iter().find(|step| step.needs.iter().any(|need| !ids.contains(need.as_str())));

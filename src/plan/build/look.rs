@@ -17,11 +17,11 @@ use crate::system::database::spec::Engine;
 
 /// The search path for programs, also used by the commands of the plan.
 pub const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-/// The most space that a file takes in addition to its bytes: the rest of its last block, and its inode.
+/// Maximum overhead per file: its inode and the unused part of its last block.
 const ENTRY_BYTES: u64 = 4096;
-/// A loaded dump takes this many times its size: tables, indexes, and the write-ahead log.
+/// How many times larger a dump becomes when loaded, with tables, indexes and write-ahead log.
 pub const LOADED_TIMES: u64 = 3;
-/// The share of an image's size that is certainly available for files.
+/// The fraction of an image's size that is sure to be available for files.
 const IMAGE_SHARE: f64 = 0.92;
 
 pub fn find_program(name: &str) -> Option<PathBuf> {
@@ -31,18 +31,18 @@ pub fn find_program(name: &str) -> Option<PathBuf> {
     PATH.split(':').map(|dir| Path::new(dir).join(name)).find(|path| path.is_file())
 }
 
-/// Directories with versioned servers of PostgreSQL, each followed by the subdirectory for programs.
+/// PostgreSQL's program directories, as the text before and after the major version.
 const POSTGRES_HOMES: [(&str, &str); 2] = [("/usr/lib/postgresql/", "/bin"), ("/usr/pgsql-", "/bin")];
-/// Major versions that are looked for beyond the one that is wanted.
+/// How many newer major versions to look for, beyond the requested one.
 const MAJORS_BEYOND: u32 = 8;
 
-/// The major number of a database's version: `15` of `15.18 (Debian…)`.
+/// The major version of a database: `15` for `15.18 (Debian…)`.
 pub fn major(version: &str) -> Option<u32> {
     let digits = version.trim_start_matches(|c: char| !c.is_ascii_digit());
     digits.split(|c: char| !c.is_ascii_digit()).next()?.parse().ok()
 }
 
-/// Whether the programs of a server of `engine` are in `dir`.
+/// Whether `dir` contains the server programs for `engine`.
 pub fn has_server(engine: Engine, dir: &Path) -> bool {
     let all = |names: &[&str]| names.iter().all(|name| dir.join(name).is_file());
     match engine {
@@ -52,7 +52,8 @@ pub fn has_server(engine: Engine, dir: &Path) -> bool {
     }
 }
 
-/// The programs of a server for dumps of `major`: `None` if there is none, `Some(None)` if in `PATH`.
+/// Finds the program directory of a server that can load dumps of version `major`. Returns `None` if there is
+/// no such server, and `Some(None)` if it is in `PATH`.
 pub fn server_programs(engine: Engine, major: Option<u32>) -> Option<Option<String>> {
     if matches!(engine, Engine::Postgres | Engine::PostgresBase) {
         let lowest = major.unwrap_or(10);
@@ -63,7 +64,7 @@ pub fn server_programs(engine: Engine, major: Option<u32>) -> Option<Option<Stri
     }
     let all = |names: &[&str]| names.iter().all(|name| find_program(name).is_some());
     if engine == Engine::Mysql {
-        // MariaDB goes by this name, too, and cannot read all of MySQL's dumps.
+        // MariaDB also installs a `mysqld`, but cannot read every MySQL dump.
         let is_mariadb = |path: &Path| path.canonicalize().is_ok_and(|path| path.ends_with("mariadbd"));
         let server = find_program("mysqld").filter(|path| !is_mariadb(path))?;
         let dir = server.parent().filter(|dir| has_server(engine, dir));
@@ -76,7 +77,7 @@ pub fn server_programs(engine: Engine, major: Option<u32>) -> Option<Option<Stri
     (is_there && all(&["mariadb"])).then_some(None)
 }
 
-/// The hash of every program that the steps run outside of the root; none for a missing one.
+/// The hash of every program that the steps run outside the root; `None` if it is missing.
 pub fn tools(steps: &[Step]) -> BTreeMap<String, Option<String>> {
     let mut found = BTreeMap::new();
     let mut add = |command: &CommandLine| {
@@ -122,7 +123,7 @@ fn hash(path: &Path) -> Option<String> {
     Some(hex::encode(&hasher.finalize().as_bytes()[..16]))
 }
 
-/// The present state of the root directory.
+/// The current state of the root directory.
 pub fn root(path: &str) -> Result<RootFound, PlanError> {
     let failed = |error| PlanError::Look(SysError::at("look at", Path::new(path), error));
     match std::fs::read_dir(path) {
@@ -135,7 +136,7 @@ pub fn root(path: &str) -> Result<RootFound, PlanError> {
     }
 }
 
-/// The needed and the free space on each file system.
+/// The required and available space on each file system.
 pub fn space(content: &Content) -> Result<Vec<Space>, PlanError> {
     let mut needs: BTreeMap<PathBuf, (u64, u64)> = BTreeMap::new();
     for step in &content.steps {
@@ -150,7 +151,8 @@ pub fn space(content: &Content) -> Result<Vec<Space>, PlanError> {
                 need.0 += LOADED_TIMES * reads.amount.bytes;
             }
             (Some(reads), Work::Action(action), _) => {
-                // Servers have their data elsewhere, and nobody knows how much room they need.
+                // Count only file-based databases: servers keep their data elsewhere, and its size is
+                // unknown.
                 let directory = action.writes.as_ref().and_then(|path| Path::new(path).parent());
                 directory
                     .into_iter()

@@ -44,7 +44,7 @@ pub struct Machine {
     pub warnings: Vec<String>,
 }
 
-/// The stage of a component that consists of actions.
+/// The stage for a component kind, if that kind consists of actions.
 pub fn stage_of(kind: &str) -> Option<Stage> {
     Some(match kind {
         "disks" => Stage::Disks,
@@ -81,7 +81,7 @@ fn fault(component: &str, why: impl Into<String>) -> PlanError {
 }
 
 impl Machine {
-    /// The machine of `snapshot`, with the actions that recreate it at `target`.
+    /// Loads the machine captured in `snapshot`, and plans the actions that recreate it at `target`.
     pub fn plan(context: &Context<'_>, snapshot: &Snapshot, target: &Target) -> Result<Self, PlanError> {
         let mut machine =
             Machine { state: state_of(context.indexed, context.interrupt, snapshot)?, ..Machine::default() };
@@ -123,7 +123,7 @@ impl Machine {
         let options =
             capture::Options { root: target.root.clone().into(), ..capture::Options::new(context.now) };
         let here = capture::capture(&options, context.interrupt, context.monitor).map_err(PlanError::Look)?;
-        // Accounts belong to the plan's component for them, after packages, if it has these components.
+        // Accounts are finalised in the packages stage if the plan has both components, else under users.
         let kinds: BTreeSet<&str> = context.file.component.values().map(|one| one.kind.as_str()).collect();
         let has_packages = kinds.contains("packages") && kinds.contains("users");
         let asked = Converge { captured: state, here: &here.state, root: &target.root, has_packages };
@@ -133,7 +133,7 @@ impl Machine {
         Ok(self)
     }
 
-    /// The disk of the snapshot selected by `wanted`, and its replacement here.
+    /// Maps the captured disk named by `wanted` to its replacement on this machine.
     fn map(&mut self, state: &SystemState, number: usize, wanted: &DiskFile) -> Result<Mapped, PlanError> {
         let name = format!("disk{number}");
         let DiskName::Device(from) = &wanted.from else {
@@ -307,7 +307,7 @@ fn options(file: &PlanFile, protected: &[DiskIdentity]) -> Options {
     }
 }
 
-/// The disks that the plan protects, with their full identities where they are present.
+/// The disks that the plan protects. Connected disks are resolved to their full identity.
 pub fn protect(file: &PlanFile) -> Result<Vec<DiskIdentity>, PlanError> {
     let here = disk::disks().map_err(PlanError::Look)?;
     let mut protected = Vec::new();
@@ -316,14 +316,14 @@ pub fn protect(file: &PlanFile) -> Result<Vec<DiskIdentity>, PlanError> {
             return Err(fault("protect", "an image cannot be protected; name the disk that it is on"));
         };
         let same = here.iter().find(|disk| disks::is_same(identity, disk)).map(disks::identity_of);
-        // If the disk has a serial number, that identifies it wherever it is connected.
+        // A serial number identifies the disk wherever it is connected, so drop the path.
         let same = same.filter(|own| !own.is_anonymous()).map(|own| DiskIdentity { path: None, ..own });
         protected.push(same.unwrap_or_else(|| identity.clone()));
     }
     Ok(protected)
 }
 
-/// The snapshot of the machine to rebuild: that of the first component which needs one.
+/// The snapshot of the machine to rebuild, taken from the first component that needs system state.
 pub fn snapshot_of_machine<'s>(
     file: &PlanFile,
     snapshots: &'s BTreeMap<String, Snapshot>,

@@ -39,26 +39,26 @@ use crate::system::action::CommandLine;
 use crate::system::database::throwaway::Throwaway;
 use crate::text::format::counted;
 
-/// The default number of steps at once.
+/// The default number of concurrent steps.
 const PARALLEL: usize = 2;
 /// The mount point for a machine that is being rebuilt.
 const BARE_METAL_ROOT: &str = "/mnt/lifeboat";
-/// A missing path below the root: files that commands read are measured as if they were restored there.
+/// A non-existent path. Files that commands read are sized by planning a restore to it.
 const NOWHERE: &str = "/.lifeboat-nowhere";
 
 pub struct Context<'a> {
     pub file: &'a PlanFile,
     pub source: &'a str,
     pub indexed: &'a IndexedRepository,
-    /// The hosts that this machine's backups are recorded for.
+    /// The host names under which this machine's backups are recorded.
     pub own_hosts: &'a [String],
     /// Directories that must not be overwritten: the repository's, and lifeboat's own.
     pub holds: &'a [PathBuf],
-    /// The directory for journals of restores.
+    /// The directory for restore journals.
     pub state_dir: &'a Path,
     pub history: &'a [Observation],
     pub now: Timestamp,
-    /// The memory that restores may use, in bytes, if it is limited.
+    /// The memory limit for restores, in bytes.
     pub memory_limit: Option<u64>,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
@@ -134,7 +134,7 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
     Plan::new(content, forecast)
 }
 
-/// Names the text of a plan file.
+/// The hash that identifies a plan file's text.
 pub fn hash(source: &str) -> String {
     hex::encode(blake3::hash(source.as_bytes()).as_bytes())
 }
@@ -174,12 +174,12 @@ fn place(
     });
 }
 
-/// The name of a component's snapshot in the file.
+/// The snapshot name that the plan file gives for `component`.
 fn spec_of(file: &PlanFile, component: &Component) -> String {
     component.snapshot.clone().or_else(|| file.snapshot.clone()).unwrap_or_else(|| "latest".into())
 }
 
-/// The snapshots named in the file, by these names.
+/// Resolves every snapshot name in the plan file. The result is keyed by those names.
 fn pin(context: &Context<'_>) -> Result<BTreeMap<String, Snapshot>, PlanError> {
     let reading = files::reading(context.indexed, context.interrupt);
     let mut found = BTreeMap::new();
@@ -262,7 +262,7 @@ fn make(
 struct Shortfall {
     count: u64,
     warning: String,
-    /// Files among them that are lost to damage.
+    /// The affected files that are lost to damage.
     lost: Vec<Lost>,
     in_use: Vec<(SnapshotId, InUse)>,
 }
@@ -278,7 +278,7 @@ impl Shortfall {
     }
 }
 
-/// Adds the size of its restore to a step.
+/// Fills in how much `step` reads and writes, and returns any shortfall.
 fn measured(
     context: &Context<'_>,
     step: &mut Step,

@@ -1,4 +1,4 @@
-//! Turns a query for verification into a command of the database's client.
+//! Turns a verification query into a database client command.
 
 use crate::plan::build::steps::Making;
 use crate::plan::error::PlanError;
@@ -9,7 +9,7 @@ use crate::system::action::CommandLine;
 use crate::system::database::spec::Engine;
 use crate::system::database::throwaway::Throwaway;
 
-/// The probe for `verify`; `servers` are those that the run starts.
+/// The probe for `verify`. `servers` lists the temporary servers that the run starts.
 pub fn probe(making: &Making<'_>, verify: &VerifyFile, servers: &[Throwaway]) -> Result<Probe, PlanError> {
     let lacks = |key: &str| making.fault(format!("a verification lacks the key `{key}`"));
     let engine = verify.engine.as_deref().ok_or_else(|| lacks("engine"))?;
@@ -28,7 +28,7 @@ fn is_engine(server: &Throwaway, word: &str) -> bool {
     }
 }
 
-/// The server of the run that a query is for, if any.
+/// The temporary server that a query should go to, if any.
 fn server<'s>(
     making: &Making<'_>,
     verify: &VerifyFile,
@@ -65,7 +65,7 @@ fn server<'s>(
     }
 }
 
-/// The client's command for `server`, or, if none, for the machine's own server or the one that `host` names.
+/// The client command for `server`. Without one, it connects to `host` or the machine's own server.
 fn client(
     making: &Making<'_>,
     verify: &VerifyFile,
@@ -103,7 +103,7 @@ fn client(
     } else {
         words.extend(verify.database.clone());
     }
-    // The machine's own PostgreSQL recognizes its superuser by the account that connects.
+    // The machine's own PostgreSQL uses peer authentication, so connect from the `postgres` account.
     let account = (is_postgres && host.is_none() && user.is_none()).then(|| "postgres".to_owned());
     CommandLine { user: account, ..making.line(&Words(words), server.is_none() && verify.inside) }
 }

@@ -15,7 +15,7 @@ use crate::system::rebuild::bare_metal::NEVER_RESTORED;
 
 const RETRIES: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_secs(5);
-/// The snapshot's directory for attachments, which are no files of the machine.
+/// The snapshot directory for attachments, which are not part of the machine's file system.
 const ATTACHMENTS: &str = "/.lifeboat";
 
 /// Values that all steps of one component share.
@@ -25,7 +25,7 @@ pub struct Making<'a> {
     pub name: &'a str,
     pub component: &'a Component,
     pub snapshot: SnapshotId,
-    /// The steps that must end before any of this component's.
+    /// The steps that must finish before this component starts.
     pub after: Vec<String>,
 }
 
@@ -121,7 +121,8 @@ impl Making<'_> {
         Ok(self.step("run", title, Work::Action(Box::new(action)), self.after.clone()))
     }
 
-    /// The steps that verify, after all of `steps` of this component; the run starts `servers`.
+    /// The verification steps, which run after this component's `steps`. `servers` lists the temporary
+    /// servers that the run starts.
     pub fn verifications(&self, steps: &[Step], servers: &[Throwaway]) -> Result<Vec<Step>, PlanError> {
         let ends = graph::ends_of(steps, self.name);
         let after = if ends.is_empty() { self.after.clone() } else { ends };
@@ -141,7 +142,7 @@ impl Making<'_> {
         Ok(made)
     }
 
-    /// A command of the plan file in the form in which it is run.
+    /// Converts a command from the plan file into a runnable command line.
     pub fn line(&self, words: &Words, inside: bool) -> CommandLine {
         CommandLine {
             argv: words.0.clone(),
@@ -185,7 +186,7 @@ impl Making<'_> {
         })
     }
 
-    /// If the restored system is not running, a unit can only be enabled.
+    /// Checks that `unit` is active or, if the restored system is not running, that it is enabled.
     fn unit(&self, unit: &str) -> Probe {
         let words = match self.file.target.kind {
             TargetKind::RunningSystem if self.root == "/" => {
@@ -216,7 +217,7 @@ impl Making<'_> {
             (None, _) => {
                 return Err(self.fault("a checksum here needs the key `path`"));
             }
-            // This path is below the root; the component's own paths say where it was in the snapshot.
+            // `path` is relative to the target root, so map it back to its location in the snapshot.
             (Some(path), _) => {
                 let within = all.iter().find_map(|one| {
                     let base = one.to.trim_end_matches('/');

@@ -1,5 +1,4 @@
-//! Finds the mistakes in a plan file that its schema alone cannot: keys that exclude each other, and
-//! components that need each other in a cycle.
+//! Finds the mistakes in a plan file that the schema cannot: mutually exclusive keys and dependency cycles.
 //!
 //! Only a file without mistakes becomes a [`PlanFile`].
 
@@ -14,7 +13,7 @@ use crate::schema::Kind;
 use crate::schema::check::{Key, finish, named, parse, texts};
 use crate::schema::mistake::Mistake;
 
-/// The values of a plan file, or all of its mistakes in the order of lines.
+/// Parses a plan file, or returns all of its mistakes in line order.
 pub fn check(source: &str) -> Result<PlanFile, Vec<Mistake>> {
     let (document, mut mistakes) = parse(source, FILE);
     let file = document.get_ref();
@@ -79,7 +78,7 @@ fn component(key: &Key<'_>, table: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
     }
 }
 
-/// The first cycle of components that need each other.
+/// The first dependency cycle among the components.
 fn circle(components: &[(&Key<'_>, &DeTable<'_>)]) -> Option<Mistake> {
     let needs: BTreeMap<&str, Vec<(&str, Range<usize>)>> =
         components.iter().map(|(key, table)| (key.get_ref().as_ref(), texts(table.get("needs")))).collect();
@@ -91,7 +90,7 @@ fn circle(components: &[(&Key<'_>, &DeTable<'_>)]) -> Option<Mistake> {
     })
 }
 
-/// The path from `from` to `to` along the needs, if there is one.
+/// The dependency path from `from` to `to`, if there is one.
 fn way<'a>(
     needs: &BTreeMap<&'a str, Vec<(&'a str, Range<usize>)>>,
     from: &'a str,

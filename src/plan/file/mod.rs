@@ -1,4 +1,4 @@
-//! The plan file, which people write and review: TOML.
+//! The plan file: a TOML document that users write and review.
 
 pub mod check;
 pub mod model;

@@ -1,6 +1,6 @@
-//! The values of a plan file that has no mistakes. [`schema`](super::schema) describes the keys.
+//! The contents of a validated plan file. [`schema`](super::schema) describes the keys.
 //!
-//! A missing key is `None` or empty, never a default: `build` decides about those.
+//! A missing key is `None` or empty. Defaults are applied later, by `build`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -39,7 +39,7 @@ pub struct PlanFile {
     pub component: BTreeMap<String, Component>,
 }
 
-/// Consequences of a failed step for the others.
+/// How a failed step affects the other steps.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize, serde::Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum OnFailure {
@@ -85,7 +85,7 @@ pub enum TargetKind {
     Sandbox,
 }
 
-/// One disk of the snapshot, and its replacement.
+/// Maps a disk in the snapshot to its replacement.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DiskFile {
@@ -145,7 +145,7 @@ impl<'de> Deserialize<'de> for Words {
     }
 }
 
-/// One component. The allowed keys depend on its kind, and were checked.
+/// One component. Its keys have already been validated against its kind.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Component {
@@ -178,7 +178,7 @@ pub struct Component {
     pub owners: Option<String>,
     pub untrusted: bool,
     pub read_back: bool,
-    /// For `files`: restore only this share of them. Drills set it; a plan file cannot.
+    /// For `files`: restore only this sample. Set by drills; not available in plan files.
     #[serde(skip)]
     pub sample: Option<Sample>,
     #[serde(deserialize_with = "list")]
@@ -197,7 +197,7 @@ pub struct Component {
     pub user: Option<String>,
 }
 
-/// One verification. The allowed keys depend on its kind, and were checked.
+/// One verification. Its keys have already been validated against its kind.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct VerifyFile {

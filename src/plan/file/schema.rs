@@ -1,11 +1,11 @@
-//! Every key of a plan file, for checking it and for the manual page lifeboat-plan-file(5).
+//! Every key of a plan file. Used for validation and for the manual page lifeboat-plan-file(5).
 
 use crate::plan::file::model::DiskName;
 use crate::repo::choose::name::SnapshotName;
 use crate::schema::values::{command, pattern};
 use crate::schema::{Field, Kind, PATTERNS, Variant, field, required, variant};
 
-/// The value of the first key in a plan file.
+/// The required value of a plan file's `schema` key.
 pub const SCHEMA: &str = "lifeboat.plan-file/1";
 
 /// A name that is used in ids and file names.

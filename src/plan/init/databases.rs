@@ -1,8 +1,8 @@
 //! The part of a new plan file that loads databases from their dumps.
 //!
-//! The files of a database server are copied one after another while it writes to them. With such a copy, a
-//! server may fail to start, or lose data without an error. So a machine with dumps is rebuilt with empty
-//! servers, and its dumps are loaded after it has started.
+//! A backup copies a database server's files one by one while the server writes to them. Started from such a
+//! copy, a server may fail or silently lose data. A machine with dumps is therefore rebuilt with empty
+//! servers, and the dumps are loaded after it has booted.
 
 use crate::plan::file::model::TargetKind;
 use crate::plan::init::Context;
@@ -35,7 +35,7 @@ pub fn are_all(context: &Context<'_>) -> bool {
         && !dumps(context.snapshot).is_empty()
 }
 
-/// The directory of the server that `dump` came from, if its files cannot be used.
+/// The data directory of the server that `dump` came from, if a file copy of it is unusable.
 fn directory(dump: &Attachment) -> Option<&str> {
     let is_server = matches!(dump.engine.as_deref(), Some("postgres" | "mysql" | "mariadb"));
     dump.details.get("data_directory").map(String::as_str).filter(|_| is_server)
@@ -47,7 +47,7 @@ pub fn torn(snapshot: &Snapshot) -> Vec<String> {
     directories.flat_map(|dir| [format!("{dir}/*"), format!("!{dir}/*.conf")]).collect()
 }
 
-/// The part of the plan file about databases: servers, which start empty, and databases that are files.
+/// The database section of a bare-metal plan. Servers start empty; file-based databases are restored.
 fn rebuilt(context: &Context<'_>, dumps: &[&Attachment]) -> String {
     let mut text = String::from(
         "# The snapshot carries dumps of databases. Files that a server wrote to while they were copied may\n\
@@ -88,7 +88,7 @@ fn rebuilt(context: &Context<'_>, dumps: &[&Attachment]) -> String {
     text
 }
 
-/// Components for the dumps in the snapshot, which are loaded if there is, or can be, a server for them.
+/// Components that load the snapshot's dumps, where a server is running or can be started.
 pub fn write(context: &Context<'_>) -> String {
     let dumps = dumps(context.snapshot);
     if dumps.is_empty() {
@@ -124,7 +124,7 @@ pub fn write(context: &Context<'_>) -> String {
     text + "\n"
 }
 
-/// A template for a verification, because only the owner of a dump knows its contents.
+/// A commented-out example verification, since only the user knows what a dump should contain.
 fn query(dump: &Attachment) -> Option<String> {
     let (engine, database) = match dump.engine.as_deref()? {
         "postgres" | "postgres-base" => ("postgres", None),

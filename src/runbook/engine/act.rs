@@ -18,13 +18,13 @@ use crate::runbook::services::Message;
 use crate::sys::command::{Cut, Finished};
 use crate::sys::http::{HttpClient, HttpOptions, HttpRequest};
 
-/// The default time limit of a request.
+/// The default timeout for an HTTP request.
 const HTTP_LIMIT: Duration = Duration::from_secs(30);
-/// The longest output of a lifeboat command that is read, such as a built plan.
+/// Maximum output read from a lifeboat command, such as a built plan.
 const DOCUMENT_MAX_BYTES: usize = 16 << 20;
-/// Most bytes of top-level texts in a long output that are kept, such as the summary of a recovery.
+/// Maximum size of a top-level string kept from a long output, such as a recovery summary.
 const SUMMARY_MAX_BYTES: usize = 4000;
-/// Most bytes that are kept from the end of a long text.
+/// Maximum bytes kept from the end of a long text.
 const TAIL_MAX_BYTES: usize = 500;
 
 impl Engine<'_> {
@@ -60,8 +60,8 @@ impl Engine<'_> {
     }
 
     /// The `--once` name for applying a plan. A child process that outlives its run may complete the plan;
-    /// the resumed run then finds the result by this name instead of applying the plan again. A person's
-    /// `--repeat` changes the name, so that the plan is applied again.
+    /// the resumed run then finds the result by this name instead of applying the plan again. An operator's
+    /// `--repeat` changes the name, which forces the plan to be applied again.
     fn once(&self, path: &str) -> String {
         self.log.with(|state| {
             let repeated = state.steps.get(path).and_then(|known| known.repeated.as_ref());
@@ -122,17 +122,17 @@ impl Engine<'_> {
         invocation = invocation.variable(program::RUN_VARIABLE, run).variable(program::STEP_VARIABLE, path);
         invocation.output_max_bytes = Some(DOCUMENT_MAX_BYTES);
         let prepared = Prepared { invocation, stdin: None, secrets: Vec::new() };
-        // "Partial", "late" and "degraded" are reported in the output, and must not stop a recovery.
+        // The statuses for "partial", "late" and "degraded" are reported, but must not stop a recovery.
         let done = self.command(step, &prepared, &[0, 3, 5, 6], OutputForm::Text);
         Ok(match done {
             Done::Well { output, status, by } => {
-                // The last line is the document; earlier ones report progress.
+                // The last line is the JSON result; earlier lines report progress.
                 let text = output.as_str().unwrap_or_default();
                 let document = text.lines().last().and_then(|line| serde_json::from_str(line).ok());
                 let output = document.map_or_else(|| Value::from(tail(text.trim())), brief);
                 Done::Well { output, status, by }
             }
-            // An error in the command line, the repository or the key would occur again.
+            // Do not retry: a command-line, repository or key error would only recur.
             Done::Badly { error, status: status @ Some(2 | 10 | 12), by, .. } => {
                 Done::Badly { error, status, by, may_retry: false }
             }
@@ -162,7 +162,8 @@ impl Engine<'_> {
         }
     }
 
-    /// The status and text of an answer, and how it differs from the expected one; or why there is none.
+    /// Sends the request. Returns the response's status, its body, and any mismatch with the expected
+    /// response. An error holds the reason and whether the request may have been received.
     #[allow(clippy::type_complexity)] // Used in only one place, right above.
     pub(super) fn request(
         &self,
@@ -211,7 +212,7 @@ impl Engine<'_> {
 
     fn wait(&self, scope: &Scope<'_>, step: &Step, path: &str, wait: &Wait) -> Done {
         match wait {
-            // After a crash, only the rest of the time is waited, counted from the first attempt.
+            // After a crash, wait only for the remaining time, counted from the first attempt.
             Wait::Time(time) => {
                 let waited = self.log.with(|state| {
                     let began = state.steps.get(path).map_or(state.latest, |known| known.began);
@@ -270,7 +271,7 @@ impl Engine<'_> {
         if let Some(done) = self.pose(step, path, values)? {
             return Ok(done);
         }
-        // The outbox recognizes the message by its id: it is passed on again after a crash, but sent once.
+        // After a crash the message is submitted again, but the outbox deduplicates it by id.
         let (told, unreached) = match self.tell(step, message, values) {
             Ok(handed) => (handed.recipients, handed.unreached),
             Err(why) => (Vec::new(), Some(why)),
@@ -356,7 +357,7 @@ fn output(text: &str, form: OutputForm, is_cut: bool) -> Result<Value, String> {
     }
 }
 
-/// The part of an output that is kept in the journal: of a long one, only top-level values such as its id.
+/// Trims an output for the journal. A long output keeps only top-level scalars, such as its id.
 fn brief(document: Value) -> Value {
     let is_long = document.to_string().len() > program::OUTPUT_MAX_BYTES;
     let is_short = |value: &Value| match value {
@@ -372,7 +373,7 @@ fn brief(document: Value) -> Value {
     }
 }
 
-/// The end of a text, for a message.
+/// The last part of `text`, for use in a message.
 fn tail(text: &str) -> &str {
     let mut start = text.len().saturating_sub(TAIL_MAX_BYTES);
     while !text.is_char_boundary(start) {

@@ -17,17 +17,17 @@ use crate::sys::child::Ending;
 use crate::sys::command::Cut;
 
 const TCP_LIMIT: Duration = Duration::from_secs(5);
-/// Exit statuses of shells for a program that is missing or cannot be run.
+/// The exit statuses that shells use for a missing or non-executable program.
 const NOT_RUN: [i32; 2] = [126, 127];
-/// The first status that means a failure of the server.
+/// The lowest HTTP status that indicates a server error.
 const SERVER_ERRORS: u16 = 500;
 
 /// Why a condition is not satisfied.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unmet {
-    /// It is false; the text describes the actual state.
+    /// The condition is false; the text describes the actual state.
     NotSo(String),
-    /// It is unknown, for this reason.
+    /// The condition could not be evaluated; the text says why.
     Untold(String),
 }
 
@@ -40,7 +40,7 @@ impl Unmet {
 }
 
 impl Engine<'_> {
-    /// Tests a condition. The error says why it is not satisfied, or that the run should stop.
+    /// Tests a condition. The inner error says why it is unmet; the outer one means the run must stop.
     pub fn condition(
         &self,
         scope: &Scope<'_>,
@@ -72,7 +72,7 @@ impl Engine<'_> {
         })
     }
 
-    /// Interprets a program's exit status. If it could not be run, or was killed, the result is unknown.
+    /// Runs a program as a condition. The result is unknown if it could not start or was killed.
     fn program_says(
         &self,
         scope: &Scope<'_>,

@@ -20,10 +20,10 @@ use crate::sys::command::Invocation;
 use crate::sys::process;
 use crate::text::format::counted;
 
-/// Fills in a text, with final values or for a preview.
+/// Renders a template, either with final values or as a preview.
 type Fill<'a> = &'a dyn Fn(&Template) -> Result<String, String>;
 
-/// The command of lifeboat that carries out `action`, with its arguments.
+/// The lifeboat subcommand and arguments that carry out `action`.
 pub fn lifeboat_words(action: &Action, values: &Value, text: Fill<'_>) -> Result<Vec<String>, String> {
     let is_drill = values["run"]["mode"] == Mode::Drill.as_str();
     match action {
@@ -70,13 +70,13 @@ fn restore_words(restore: &Restore, text: Fill<'_>) -> Result<Vec<String>, Strin
 fn with_names(command: &str, names: &[Template], text: Fill<'_>) -> Result<Vec<String>, String> {
     let mut words = vec![command.to_owned()];
     for name in names {
-        // An empty input means every host; it may also name several.
+        // One input may name several hosts, or be empty to mean all hosts.
         words.extend(text(name)?.split_whitespace().map(str::to_owned));
     }
     Ok(words)
 }
 
-/// In a drill, the command that rehearses the rescue.
+/// The `rescue` command line or, in a drill, the `drill` command line that rehearses it.
 fn rescue_words(rescue: &Rescue, is_drill: bool, text: Fill<'_>) -> Result<Vec<String>, String> {
     let mut words = with_names(if is_drill { "drill" } else { "rescue" }, &rescue.names, text)?;
     if !is_drill {
@@ -213,7 +213,7 @@ fn call(call: &HttpCall, values: &Value) -> String {
     format!("{} {}", call.method, call.url.preview(values))
 }
 
-/// A condition in words that can follow "that".
+/// Describes a condition as a clause that can follow "check that".
 pub fn condition_text(condition: &Condition, values: &Value) -> String {
     match condition {
         Condition::Program(one) => match &one.what {
@@ -234,7 +234,7 @@ pub fn condition_text(condition: &Condition, values: &Value) -> String {
     }
 }
 
-/// One step of a run that has not begun, for the list in `lifeboat.runbook-plan/1`.
+/// A step that a run would execute, as listed in `lifeboat.runbook-plan/1`.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct PlannedStep {
     pub step: String,
@@ -242,18 +242,18 @@ pub struct PlannedStep {
     pub title: String,
     pub phase: &'static str,
     pub needs: Vec<String>,
-    /// The condition for doing it; none if it is always done.
+    /// The condition for running the step; `None` if it always runs.
     pub when: Option<String>,
-    /// Its details, line by line.
+    /// A description of the step's actions, line by line.
     pub does: Vec<String>,
     pub on_failure: String,
     /// Attempts beyond the first.
     pub retries: u32,
     /// The time limit, in seconds.
     pub timeout_seconds: Option<u64>,
-    /// How a drill treats it, if that differs.
+    /// How a drill treats the step, if differently from a live run.
     pub drill: Option<String>,
-    /// Whether it is only done because of another step: after a failure, in a rollback, or to escalate.
+    /// Whether the step runs only as another step's failure handler, rollback or escalation.
     pub only_if_needed: bool,
 }
 
@@ -273,7 +273,7 @@ pub fn plan(
     Ok(planned)
 }
 
-/// The plan without a run, for printing. Values that are only known in a run are shown as templates.
+/// Plans a runbook for printing. Values known only at run time are shown as templates.
 pub fn plan_scope(
     scope: &Scope<'_>,
     runbooks: &std::collections::BTreeMap<String, Runbook>,

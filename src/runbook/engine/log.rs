@@ -1,4 +1,4 @@
-//! The journal of a run in progress and its state, shared by all threads.
+//! The journal and state of a run in progress, shared by all threads.
 
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -10,7 +10,7 @@ use crate::runbook::services::Watcher;
 use crate::runbook::state::RunState;
 use crate::sys::journal::Journal;
 
-/// The journal and the state, which always match.
+/// A run's journal and state, kept consistent with each other.
 pub struct Log<'a> {
     inner: Mutex<Inner>,
     changed: Condvar,
@@ -51,10 +51,10 @@ impl<'a> Log<'a> {
         look(&self.lock().state)
     }
 
-    /// Waits until a record is written, or until the time is over.
+    /// Waits until a record is written or `longest` has elapsed.
     pub fn wait(&self, longest: Duration) {
         let inner = self.lock();
-        // The caller checks the state in any case.
+        // The caller rechecks the state whether or not the wait timed out.
         drop(self.changed.wait_timeout(inner, longest).unwrap_or_else(PoisonError::into_inner));
     }
 

@@ -1,8 +1,8 @@
-//! Executes a run, and records every action before and after, so that any process can resume it.
+//! Executes a run, journalling each action's start and result so that any process can resume the run.
 //!
-//! The rules: a step that has ended is never repeated. If it is unknown whether a step has ended, it is in
-//! doubt: it is checked, repeated if that is safe, or left to people. An answer is used only once, however it
-//! arrives; one thread reads the run's inbox. The clock only decides how long to wait, never what was done.
+//! A completed step is never repeated. A step whose result is unknown is in doubt: it is checked, repeated if
+//! that is safe, or left for an operator to decide. Each answer is used only once, however it arrives, and a
+//! single thread reads the run's inbox. The clock decides only how long to wait, never what was done.
 
 mod act;
 mod condition;
@@ -37,13 +37,13 @@ use crate::sys::journal::Journal;
 pub use crate::runbook::engine::describe::{PlannedStep, plan, plan_scope};
 pub use crate::runbook::engine::scope::Scope;
 
-/// The time between two checks of the inbox.
+/// The interval for polling the inbox.
 const INBOX_EVERY: Duration = Duration::from_millis(100);
-/// How deep runbooks may be nested.
+/// Maximum nesting depth of runbooks.
 const DEPTH_MAX: u32 = 8;
 
 pub struct Context<'a> {
-    /// Services of higher floors.
+    /// Services provided by higher layers.
     pub services: &'a dyn Services,
     pub watcher: &'a dyn Watcher,
     pub clock: &'a dyn Clock,
@@ -58,26 +58,26 @@ pub struct Context<'a> {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reached {
     End(RunEnd),
-    /// A step that failed; it can be resumed.
+    /// A step failed; the run can be resumed.
     Halt,
-    /// A question that only people can answer; the run can be resumed.
+    /// A question is waiting for an answer; the run can be resumed.
     People,
-    /// The user interrupted it; the run can be resumed.
+    /// The user interrupted the run, which can be resumed.
     Interrupt,
 }
 
 /// How the run continues after a step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Flow {
-    /// It continues.
+    /// Continue with the next step.
     On,
-    /// All finished steps are undone.
+    /// Undo all finished steps.
     RollBack,
-    /// It stops because a step failed.
+    /// Stop, because a step failed.
     Halt,
-    /// It pauses because only people can continue it.
+    /// Pause until a person answers.
     People,
-    /// It ends because a person wants that.
+    /// Stop, because the run was interrupted or aborted.
     Stop,
 }
 
@@ -85,7 +85,7 @@ struct Engine<'a> {
     log: &'a Log<'a>,
     context: &'a Context<'a>,
     runbooks: &'a BTreeMap<String, Runbook>,
-    /// Ends programs and waits after an interrupt, or when a person aborts the run.
+    /// Set on an interrupt or abort, to cancel running programs and waits.
     stop: Interrupt,
 }
 
@@ -104,7 +104,7 @@ pub fn carry_out(
     let engine = Engine { log: &log, context, runbooks: &runbooks, stop: Interrupt::default() };
     let scope = Scope { runbook, prefix: String::new(), inputs, depth: 0 };
     let over = Interrupt::default();
-    // Answers that arrived earlier are read before anything is done.
+    // Process any answers that are already waiting before running the first step.
     engine.take_mail()?;
     let result = thread::scope(|threads| {
         let listening = threads.spawn(|| engine.listen(&over));
@@ -176,7 +176,7 @@ impl Engine<'_> {
         let steps: Vec<&Step> = steps.iter().filter(|step| !handlers.contains(&step.id)).collect();
         let left = std::sync::Mutex::new(steps.iter().map(|step| step.id.clone()).collect::<Vec<_>>());
         let still = |id: &String| left.lock().is_ok_and(|left| left.contains(id));
-        // Steps that stopped the run without ending. Steps that need them are left for the resumed run.
+        // Steps that stopped the run. Their dependants are left for when the run is resumed.
         let stopped = std::sync::Mutex::new(Vec::<String>::new());
         let has_stopped = |id: &String| stopped.lock().is_ok_and(|stopped| stopped.contains(id));
         let flows = thread::scope(|threads| {
@@ -189,7 +189,7 @@ impl Engine<'_> {
                             self.log.wait(INBOX_EVERY);
                         }
                         let _ending = AtEnd(|| {
-                            // A step that needs one with an unknown result must not begin.
+                            // After a panic this step's result is unknown, so its dependants must not start.
                             if thread::panicking() {
                                 self.stop.set();
                             }
@@ -224,7 +224,7 @@ impl Engine<'_> {
         Ok(worst)
     }
 
-    /// Undoes the finished steps of a runbook, last first.
+    /// Undoes a runbook's finished steps in reverse order.
     fn roll_back(&self, scope: &Scope<'_>) -> Result<Flow, RunbookError> {
         let done: Vec<String> = self.log.with(|state| {
             let is_done = |path: &&String| state.ended(path) == Some(StepEnd::Done);
@@ -242,7 +242,7 @@ impl Engine<'_> {
         Ok(Flow::On)
     }
 
-    /// Checks the inbox until `over` is set, or a person ends the run.
+    /// Polls the inbox and forwards interrupts until `over` is set.
     fn listen(&self, over: &Interrupt) -> Result<(), RunbookError> {
         loop {
             if self.context.interrupt.is_set() && !self.stop.is_set() {
@@ -279,7 +279,7 @@ impl Engine<'_> {
         Ok(())
     }
 
-    /// Waits for `time`, or until the run is stopped; returns whether the time has passed.
+    /// Sleeps for `time`. Returns false if the run was stopped first.
     fn pause(&self, time: Duration) -> bool {
         let until = self.context.clock.elapsed() + time;
         loop {
@@ -295,7 +295,7 @@ impl Engine<'_> {
     }
 }
 
-/// Runs a function when it is dropped, even by a panic, so that no other thread waits forever.
+/// Runs a function on drop, even during a panic, so that no other thread waits forever.
 struct AtEnd<F: Fn()>(F);
 
 impl<F: Fn()> Drop for AtEnd<F> {
@@ -314,7 +314,7 @@ impl Flow {
     }
 }
 
-/// Whether a step only consists of other steps.
+/// Whether an action is just a container for other steps.
 fn is_composite(action: &Action) -> bool {
     matches!(action, Action::Parallel(_) | Action::Nested(_))
 }

@@ -16,8 +16,8 @@ use crate::runbook::services::{Asks, Delivery, Message};
 use crate::runbook::state::{Asked, between};
 
 impl Engine<'_> {
-    /// Asks a question, unless that was done before, and waits for the answer. If the question `is_unheard`,
-    /// because its message has reached nobody, it escalates at once.
+    /// Asks the step's question, unless already asked, and waits for the answer. If the message reached
+    /// nobody (`is_unheard`), escalates at once.
     pub fn people(
         &self,
         scope: &Scope<'_>,
@@ -58,15 +58,15 @@ impl Engine<'_> {
                 }
             }
             if !self.context.is_patient && !self.has_mail() {
-                // An answer may have left the inbox since the look above.
+                // The inbox thread may have recorded an answer since the check above.
                 return Ok(self.asked(path).as_ref().and_then(answered).unwrap_or(Done::Not(Flow::People)));
             }
             self.log.wait(INBOX_EVERY);
         }
     }
 
-    /// Records the question of `step`, unless that was done before. An answer counts only after that, so it
-    /// comes before any message with a link. Returns the end of the step if the question cannot be put.
+    /// Records the question of `step`, unless already recorded. Answers are valid only after this, so call it
+    /// before sending any message with a link. Returns the step's failure if the question cannot be rendered.
     pub fn pose(&self, step: &Step, path: &str, values: &Value) -> Result<Option<Done>, RunbookError> {
         let Some(asking) = step.action.asks().filter(|_| self.asked(path).is_none()) else { return Ok(None) };
         match ask(step, asking, values) {
@@ -84,7 +84,7 @@ impl Engine<'_> {
         self.log.with(|state| state.steps.get(path).and_then(|known| known.asked.clone()))
     }
 
-    /// Whether the escalation of `step` is over, and has reached somebody.
+    /// Whether the escalation of `step` has finished and reached somebody.
     fn has_told_others(&self, scope: &Scope<'_>, step: &Step, asking: &Asking, asked: &Asked) -> bool {
         let Some(handler) = asking.escalate.as_ref().filter(|_| asked.escalated) else { return false };
         let with = escalation(scope, &handler.name, step);
@@ -95,7 +95,7 @@ impl Engine<'_> {
         })
     }
 
-    /// Handles a question that nobody answers, because of `why`: escalates, or applies `on_timeout`.
+    /// Handles an unanswered question by escalating or applying `on_timeout`. `why` is the failure text.
     fn late(
         &self,
         scope: &Scope<'_>,
@@ -150,7 +150,7 @@ impl Engine<'_> {
         }
     }
 
-    /// The question that a message about `step` asks.
+    /// Describes the question of `step`, for inclusion in a message.
     pub fn asks(&self, step: &Step, path: &str) -> Asks {
         let options = match &step.action {
             Action::Choice(choice) => choice.options.clone(),
@@ -170,12 +170,12 @@ impl Engine<'_> {
         }
     }
 
-    /// The id of a message, which is always the same for the same message of a run.
+    /// A deterministic message id, which stays the same when the run is resumed.
     pub fn message_id(&self, path: &str, what: &str) -> String {
         self.log.with(|state| format!("{}/{path}/{what}", state.header.run))
     }
 
-    /// Passes a message on, marked according to the run's mode.
+    /// Submits a message. In a drill, it is marked, and may be redirected or suppressed.
     pub fn tell(&self, step: &Step, mut message: Message, values: &Value) -> Result<Delivery, String> {
         if self.log.with(|state| state.header.mode == Mode::Drill) {
             message.is_drill = true;
@@ -192,7 +192,7 @@ impl Engine<'_> {
     }
 }
 
-/// The path of the step `handler` as the escalation of `step`.
+/// The path under which `handler` runs when it escalates `step`.
 fn escalation(scope: &Scope<'_>, handler: &str, step: &Step) -> String {
     format!("{}{handler}@{}", scope.prefix, step.id)
 }
@@ -226,7 +226,7 @@ pub fn ask(step: &Step, asking: &Asking, values: &Value) -> Result<Ask, String> 
     })
 }
 
-/// The result of the answers so far, if they are enough.
+/// The step's result, if the answers so far are enough to decide it.
 fn answered(asked: &Asked) -> Option<Done> {
     let with = |deed: Deed| asked.answers.iter().filter(move |answer| answer.deed == deed);
     let told = |answer: &Answer| answer.note.as_ref().map(|note| format!(": {note}")).unwrap_or_default();

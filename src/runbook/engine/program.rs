@@ -16,25 +16,25 @@ use crate::sys::command::{Finished, Input, Invocation};
 use crate::sys::meta::owners::Owners;
 use crate::sys::process::with_variables;
 
-/// Bytes of output that a step keeps.
+/// Maximum bytes of output that a step keeps.
 pub const OUTPUT_MAX_BYTES: usize = 64 << 10;
-/// Replaces secrets in output.
+/// The placeholder that replaces secrets in output.
 const HIDDEN: &str = "[secret]";
 
 /// A program that is ready to run.
 pub struct Prepared {
     pub invocation: Invocation,
     pub stdin: Option<String>,
-    /// Secrets to be removed from its output.
+    /// Secrets to redact from the program's output.
     pub secrets: Vec<SecretText>,
 }
 
-/// Names the run in the environment of a program, and of every process it starts: see `survivors`.
+/// Holds the run id in the environment of each program and its children; see `survivors`.
 pub const RUN_VARIABLE: &str = "LIFEBOAT_RUN";
-/// Names the step.
+/// Holds the step's path.
 pub const STEP_VARIABLE: &str = "LIFEBOAT_STEP";
 
-/// Prepares a program. `values` are the values for its templates.
+/// Prepares a program, rendering its templates with `values`.
 pub fn prepare(
     program: &Program,
     scope: &Scope<'_>,
@@ -97,7 +97,7 @@ fn variables(
     Ok((variables, secrets))
 }
 
-/// The value of a variable or header; a secret is added to `secrets`.
+/// Resolves a variable or header. If the value is a secret, it is also added to `secrets`.
 pub fn resolve(
     setting: &Named<Setting>,
     scope: &Scope<'_>,
@@ -141,7 +141,7 @@ pub fn run(prepared: &Prepared, limit: Option<Duration>, stop: &Interrupt) -> Re
     invocation.run(input, Some(stop)).map_err(|error| format!("{error}: {}", error.source))
 }
 
-/// Removes every secret from `text`.
+/// Redacts every secret in `text`.
 pub fn hide(text: &str, secrets: &[SecretText]) -> String {
     secrets
         .iter()
@@ -149,7 +149,7 @@ pub fn hide(text: &str, secrets: &[SecretText]) -> String {
         .fold(text.to_owned(), |text, secret| text.replace(secret.expose(), HIDDEN))
 }
 
-/// Running processes that a step of a run has left behind, found by the variables that they inherit.
+/// Processes that a step has left running, identified by their inherited environment variables.
 pub fn survivors(run: &str, step: &str) -> Vec<u32> {
     let marks = [format!("{RUN_VARIABLE}={run}"), format!("{STEP_VARIABLE}={step}")];
     with_variables(&marks)

@@ -11,7 +11,7 @@ use crate::text::format::utc;
 #[derive(Clone, Debug)]
 pub struct Scope<'a> {
     pub runbook: &'a Runbook,
-    /// The prefix of its steps' paths: empty, or the path of the step that runs it, and `/`.
+    /// The prefix of step paths: the calling step's path plus `/`, or empty at the top level.
     pub prefix: String,
     pub inputs: Map<String, Value>,
     pub depth: u32,
@@ -37,14 +37,14 @@ impl Scope<'_> {
         let narrow = json!({ "inputs": self.inputs, "run": run });
         let mut variables = Map::new();
         for variable in &self.runbook.variables {
-            // Lint ensures that their names differ from those of inputs.
+            // Lint ensures that variables refer only to `inputs` and `run`.
             let text = variable.value.preview(&narrow);
             variables.insert(variable.name.clone(), Value::from(text));
         }
         json!({ "inputs": self.inputs, "run": run, "vars": variables, "steps": state.visible(&self.prefix) })
     }
 
-    /// The inputs of a nested runbook, with its defaults.
+    /// Resolves the inputs of a nested runbook, filling in its defaults.
     pub fn inputs_of(
         inner: &Runbook,
         given: &[crate::runbook::model::Named<Template>],

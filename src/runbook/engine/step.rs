@@ -1,4 +1,4 @@
-//! Executes one step: decides whether it is due, how often it is tried, and what follows a failure.
+//! Executes one step: decides whether it is due, retries it, and handles its failure.
 
 use std::time::Duration;
 
@@ -20,18 +20,18 @@ const SURVIVORS_LIMIT: Duration = Duration::from_secs(60);
 
 /// The result of an action.
 pub enum Done {
-    /// It succeeded.
+    /// The action succeeded.
     Well {
         output: Value,
-        /// Its exit status, or the status of an answer.
+        /// The exit status or HTTP status.
         status: Option<i64>,
-        /// The person who decided it.
+        /// The person who decided the outcome.
         by: Option<String>,
     },
-    /// It failed.
+    /// The action failed.
     Badly {
         error: String,
-        /// Its exit status, or the status of an answer.
+        /// The exit status or HTTP status.
         status: Option<i64>,
         by: Option<String>,
         /// Whether another attempt may succeed.
@@ -46,7 +46,7 @@ impl Done {
         Self::Well { output: output.into(), status: None, by: None }
     }
 
-    /// A failure that another attempt may resolve.
+    /// A retryable failure.
     pub fn badly(error: impl Into<String>) -> Self {
         Self::Badly { error: error.into(), status: None, by: None, may_retry: true }
     }
@@ -58,7 +58,7 @@ impl Done {
 }
 
 impl Engine<'_> {
-    /// Executes the rest of a step, and returns how the run continues.
+    /// Runs or resumes a step, and returns how the run continues.
     pub fn step(&self, scope: &Scope<'_>, step: &Step, path: String) -> Result<Flow, RunbookError> {
         if self.stop.is_set() {
             return Ok(Flow::Stop);
@@ -104,7 +104,7 @@ impl Engine<'_> {
         self.attempts(scope, step, &path, attempts, is_waiting)
     }
 
-    /// Tries the step as often as allowed.
+    /// Runs the step, retrying up to its limit.
     fn attempts(
         &self,
         scope: &Scope<'_>,
@@ -185,7 +185,7 @@ impl Engine<'_> {
         match step.when.as_ref().map(|when| (when.holds(&values), &when.text)) {
             None | Some((Ok(true), _)) => {}
             Some((Ok(false), text)) => return Due::No(format!("`{text}` is false")),
-            // If the condition is unknown, the step fails like any other.
+            // If the condition cannot be evaluated, treat that as an ordinary step failure.
             Some((Err(error), _)) => return Due::Unclear(error),
         }
         let is_drill = self.log.with(|state| state.header.mode == Mode::Drill);
@@ -197,7 +197,7 @@ impl Engine<'_> {
         self.log.write(Record::Ended { step, end, output: Value::Null, status: None, error, by: None })
     }
 
-    /// Records that a person says that a step was done, optionally with its output.
+    /// Marks a step as done, on the word of a person or its check. A person may supply the output.
     fn take_for_done(&self, path: &str, how: &str, told: Option<&Answer>) -> Result<Flow, RunbookError> {
         self.log.write(Record::Settled { step: path.to_owned(), done: true, how: how.to_owned() })?;
         self.log.write(Record::Ended {
@@ -285,7 +285,7 @@ impl Engine<'_> {
     }
 }
 
-/// The reason why a step is in doubt; `alive` are its running processes.
+/// Explains why a step is in doubt. `alive` lists its surviving processes.
 fn unseen(alive: &[u32]) -> String {
     if alive.is_empty() {
         return "the run was interrupted during this step, so it may or may not be done".to_owned();
@@ -306,7 +306,7 @@ enum Settled {
     Open,
 }
 
-/// The wait after `attempts` attempts.
+/// The back-off delay after `attempts` attempts.
 fn wait_before(step: &Step, attempts: u32) -> Duration {
     let retry = &step.retry;
     let grown = retry.backoff.as_secs_f64() * retry.factor.powi(attempts.saturating_sub(1).min(64) as i32);

@@ -1,4 +1,4 @@
-//! Finds mistakes in runbooks whose syntax is correct, before they are needed in an emergency.
+//! Finds semantic mistakes in runbooks, before they cause trouble in an emergency.
 
 mod names;
 mod secrets;
@@ -10,10 +10,10 @@ use crate::runbook::order::order;
 use crate::runbook::read;
 use crate::schema::mistake::{Mistake, in_order};
 
-/// Names outside of the runbook that it can use.
+/// External names that a runbook can refer to.
 #[derive(Clone, Debug, Default)]
 pub struct Context {
-    /// The texts of the runbooks that it can run as steps, by name.
+    /// The source of each runbook that can be run as a step, keyed by name.
     pub runbooks: BTreeMap<String, String>,
     /// Names of backup jobs, if there is a configuration.
     pub jobs: Option<BTreeSet<String>>,
@@ -21,7 +21,7 @@ pub struct Context {
     pub recipients: Option<BTreeSet<String>>,
 }
 
-/// All mistakes in the runbook `name` with this text, in the order of its lines.
+/// Parses `source` as the runbook `name`, and returns it with all its mistakes in line order.
 pub fn lint(name: &str, source: &str, context: &Context) -> (Runbook, Vec<Mistake>) {
     let (runbook, mut findings) = read::read(name, source);
     let steps = runbook.all_steps();
@@ -40,7 +40,7 @@ pub fn lint(name: &str, source: &str, context: &Context) -> (Runbook, Vec<Mistak
     (runbook, findings)
 }
 
-/// Whether any of these prevents the runbook from being run.
+/// Whether any finding prevents the runbook from being run.
 pub fn has_errors(findings: &[Mistake]) -> bool {
     findings.iter().any(|finding| !finding.is_warning)
 }
@@ -53,7 +53,7 @@ fn ids(steps: &[&Step]) -> Vec<Mistake> {
         .collect()
 }
 
-/// Checks the names of steps in keys of other steps, such as `needs`; names in texts are checked elsewhere.
+/// Checks step references in keys such as `needs`. References in templates are checked in `names`.
 fn links(runbook: &Runbook, steps: &[&Step]) -> Vec<Mistake> {
     let ids = || steps.iter().map(|step| step.id.clone());
     let handlers = runbook.handler_ids();
@@ -98,7 +98,7 @@ fn links(runbook: &Runbook, steps: &[&Step]) -> Vec<Mistake> {
     findings
 }
 
-/// Steps that need each other in a cycle.
+/// Finds dependency cycles between steps.
 fn cycles(runbook: &Runbook) -> Vec<Mistake> {
     fn each(steps: &[Step], handlers: &BTreeSet<String>, findings: &mut Vec<Mistake>) {
         if let Err(circle) = order(steps, handlers)
@@ -167,7 +167,7 @@ fn sense(step: &Step, context: &Context) -> Vec<Mistake> {
     findings
 }
 
-/// Recipients of `step` whom the configuration does not have, if inputs have their defaults.
+/// Finds recipients of `step` that are not in the configuration, assuming default inputs.
 fn strangers(runbook: &Runbook, step: &Step, context: &Context) -> Vec<Mistake> {
     let Some(known) = &context.recipients else { return Vec::new() };
     let defaults =
@@ -184,7 +184,7 @@ fn strangers(runbook: &Runbook, step: &Step, context: &Context) -> Vec<Mistake> 
     findings
 }
 
-/// Texts that would be inserted into a shell command.
+/// Finds templates in shell commands, which would risk injection, or in scripts, which never expand them.
 fn pasting(step: &Step, what: &What) -> Option<Mistake> {
     let advice =
         "variables: scripts see inputs as \"$INPUT_NAME\", variables as \"$VAR_NAME\", and `environment`";
@@ -213,7 +213,7 @@ fn pasting(step: &Step, what: &What) -> Option<Mistake> {
     }
 }
 
-/// Runbooks that are steps of this one.
+/// Checks the runbooks that this runbook runs as steps.
 fn nested(runbook: &Runbook, context: &Context) -> Vec<Mistake> {
     const DEPTH_MAX: usize = 8;
     let mut findings = Vec::new();

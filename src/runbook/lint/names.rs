@@ -1,4 +1,4 @@
-//! Checks that every name in a text or condition exists, and can have a value when it is needed.
+//! Checks that every name in a template or condition exists, and can have a value when it is needed.
 
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -13,7 +13,7 @@ use crate::schema::mistake::Mistake;
 pub const RUN_FIELDS: [&str; 7] = ["id", "runbook", "mode", "operator", "host", "started", "phase"];
 const STEP_FIELDS: [&str; 8] = ["output", "state", "done", "failed", "skipped", "error", "status", "by"];
 
-/// A text or a condition.
+/// A template or a condition.
 enum Source<'a> {
     Template(&'a Template),
     Expression(&'a Expression),
@@ -50,7 +50,7 @@ pub fn check(runbook: &Runbook) -> Vec<Mistake> {
         earlier.insert(step.id.clone());
         earlier.extend(step.children().iter().map(|child| child.id.clone()));
     }
-    // Steps that only others trigger may run at any time, so any value they use may be missing.
+    // Handlers can run at any point, so they may refer to any step, though its value may be missing.
     let all: BTreeSet<String> = runbook.all_steps().iter().map(|step| step.id.clone()).collect();
     for step in runbook.steps.iter().filter(|step| handlers.contains(&step.id)) {
         tree(runbook, step, &all, &mut findings, &mut used);
@@ -59,7 +59,7 @@ pub fn check(runbook: &Runbook) -> Vec<Mistake> {
         let known = Known { runbook, earlier: Some(&all), has_variables: true };
         known.hold(&Source::Template(&output.value), &mut findings, &mut used);
     }
-    // Scripts get all of them as variables, so it is unknown whether one is used.
+    // Scripts get every input and variable in their environment, so unused ones cannot be detected.
     let has_scripts = runbook
         .all_steps()
         .into_iter()
@@ -103,7 +103,7 @@ fn tree(
             findings.push(Mistake::at(secret.span.clone(), text).suggest(&secret.name, names));
         }
     }
-    // Of steps in parallel, only those that need another one can use its values.
+    // A parallel step can use a sibling's values only if it lists that sibling in `needs`.
     for child in step.children() {
         let mut earlier = earlier.clone();
         earlier.extend(child.needs.iter().map(|need| need.name.clone()));
@@ -113,7 +113,7 @@ fn tree(
 
 struct Known<'a> {
     runbook: &'a Runbook,
-    /// Earlier steps; none if no step is known.
+    /// The steps that may be referred to; `None` where step references are not allowed.
     earlier: Option<&'a BTreeSet<String>>,
     has_variables: bool,
 }
@@ -231,13 +231,13 @@ pub fn secrets(step: &Step) -> Vec<&Named<()>> {
         .collect()
 }
 
-/// Variables and headers of a step.
+/// The environment variables and HTTP headers of a step.
 pub fn settings(step: &Step) -> Vec<&Named<Setting>> {
     let environments = programs(step).into_iter().flat_map(|program| &program.environment);
     environments.chain(calls(step).into_iter().flat_map(|call| &call.headers)).collect()
 }
 
-/// Every text and condition of a step itself.
+/// Every template and condition of a step, excluding its children.
 fn sources(step: &Step) -> Vec<Source<'_>> {
     let mut templates: Vec<&Template> = Vec::new();
     match &step.action {

@@ -82,13 +82,13 @@ fn marks(source: &str, mark: &str, what: &str) -> Vec<Mistake> {
         .filter(|(at, _)| source[at + mark.len()..].starts_with(|c: char| is_word(c) || c == '-'))
         .filter_map(|(at, _)| {
             let end = source[at..].find(['"', '\'', ' ', '\n']).map_or(source.len(), |len| at + len);
-            // Short ones are ordinary words with the same beginning.
+            // A short match is just an ordinary word with the same prefix.
             (end - at >= mark.len() + 8).then(|| found(at..at + mark.len(), what))
         })
         .collect()
 }
 
-/// `scheme://user:password@host`.
+/// Finds URLs of the form `scheme://user:password@host`.
 fn credentials_in_urls(source: &str) -> Vec<Mistake> {
     source
         .match_indices("://")

@@ -9,7 +9,7 @@ use crate::notify::event::Severity;
 use crate::runbook::expr::{Expression, Template};
 use crate::runbook::model::{Named, Step};
 
-/// The work of a step.
+/// The action that a step performs.
 #[derive(Clone, Debug)]
 pub enum Action {
     Notify(Notify),
@@ -53,7 +53,7 @@ impl Action {
         }
     }
 
-    /// The repository that the step names for a command of lifeboat.
+    /// The repository that the step specifies for its lifeboat command, if any.
     pub fn repository(&self) -> Option<&Template> {
         match self {
             Action::Backup(Backup { repository, .. })
@@ -65,8 +65,8 @@ impl Action {
         }
     }
 
-    /// Whether it can be repeated safely by default. The outbox recognizes repeated messages; `restore`,
-    /// `rescue` and `plan` continue an interrupted run; a second backup adds a snapshot.
+    /// Whether the action is safe to repeat by default. The outbox deduplicates messages; `restore`, `rescue`
+    /// and `plan` resume an interrupted run; a second backup just adds a snapshot.
     pub fn is_idempotent(&self) -> bool {
         match self {
             Action::Command(_) => false,
@@ -75,7 +75,7 @@ impl Action {
         }
     }
 
-    /// Whom it asks, and what happens if they do not answer; none if it asks nobody.
+    /// Who is asked and what happens if they do not answer; `None` if the action asks nobody.
     pub fn asks(&self) -> Option<&Asking> {
         match self {
             Action::Notify(notify) => notify.acknowledge.as_ref(),
@@ -96,28 +96,28 @@ pub struct Notify {
     pub severity: Severity,
     /// Whether the step fails if nobody could be notified.
     pub required: bool,
-    /// Whether, and how long, to wait for an acknowledgement.
+    /// Set if the step waits for an acknowledgement.
     pub acknowledge: Option<Asking>,
 }
 
 /// Settings of every action that waits for people.
 #[derive(Clone, Debug, Default)]
 pub struct Asking {
-    /// Who may answer; anybody if nobody is named.
+    /// Who may answer; empty means anybody.
     pub who: Vec<Template>,
     /// Recipients who are told that an answer is needed.
     pub notify: Vec<Template>,
-    /// The step that runs if no answer comes in time; then the same time is waited again.
+    /// The step to run if no answer arrives in time. The timeout then restarts.
     pub escalate: Option<Named<()>>,
     pub on_timeout: OnTimeout,
 }
 
-/// The action if nobody answers.
+/// The action to take if nobody answers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum OnTimeout {
     #[default]
     Fail,
-    /// Continue as if they had approved, acknowledged or done it.
+    /// Continue as if the step had been approved, acknowledged or done.
     Proceed,
     /// Continue with this option.
     Choose(String),
@@ -127,7 +127,7 @@ pub enum OnTimeout {
 pub struct Approval {
     pub question: Template,
     pub quorum: u32,
-    /// Who may answer, and the time limit.
+    /// Who may answer, and what happens on timeout.
     pub asking: Asking,
 }
 
@@ -150,11 +150,11 @@ pub struct Program {
     pub what: What,
     /// Additional environment variables, besides the runbook's inputs and variables.
     pub environment: Vec<Named<Setting>>,
-    /// Its working directory; that of lifeboat by default.
+    /// The working directory; defaults to lifeboat's own.
     pub directory: Option<Template>,
-    /// The user that it runs as; the current one by default.
+    /// The user to run as; defaults to the current user.
     pub user: Option<Template>,
-    /// The group that it runs as; the one with the user's name by default.
+    /// The group to run as; defaults to the group named after `user`.
     pub group: Option<Template>,
     pub stdin: Option<Template>,
     /// Exit statuses that mean success.
@@ -166,7 +166,7 @@ pub struct Program {
 pub enum What {
     /// A program and its arguments; no shell is involved.
     Arguments(Vec<Template>),
-    /// A script for a shell. Values are passed as variables, never inserted.
+    /// A shell script. Values are passed as environment variables, never interpolated.
     Script { text: String, shell: String },
 }
 
@@ -184,7 +184,7 @@ pub struct Http {
     pub output: OutputForm,
 }
 
-/// A request and the expected answer.
+/// An HTTP request and its expected response.
 #[derive(Clone, Debug)]
 pub struct HttpCall {
     pub method: String,
@@ -193,7 +193,7 @@ pub struct HttpCall {
     pub body: Option<Template>,
     /// Statuses that mean success; if empty, any 2xx.
     pub expect: Vec<u16>,
-    /// Text that the answer must contain.
+    /// Text that the response must contain.
     pub contains: Option<Template>,
 }
 
@@ -201,7 +201,7 @@ pub struct HttpCall {
 #[derive(Clone, Debug)]
 pub enum Condition {
     Program(Box<Program>),
-    /// A server answers as expected.
+    /// A server responds as expected.
     Http(Box<HttpCall>),
     /// Something listens at HOST:PORT.
     Tcp(Template),
@@ -216,7 +216,7 @@ pub enum Wait {
     /// Wait for a condition, which is checked repeatedly.
     Until {
         condition: Condition,
-        /// The time between two checks.
+        /// The polling interval.
         every: Duration,
     },
 }
@@ -225,7 +225,7 @@ pub enum Wait {
 pub struct Manual {
     pub instruction: Template,
     pub evidence: EvidenceForm,
-    /// Who may answer, and the time limit.
+    /// Who may answer, and what happens on timeout.
     pub asking: Asking,
 }
 
@@ -235,7 +235,7 @@ pub struct Manual {
 pub enum EvidenceForm {
     #[default]
     None,
-    /// A text that describes the result.
+    /// A written description of the result.
     Text,
     /// A file, whose name, size and hash are recorded.
     File,
@@ -246,7 +246,7 @@ pub struct Choice {
     pub question: Template,
     /// Values with their descriptions.
     pub options: Vec<(String, String)>,
-    /// Who may answer, and the time limit.
+    /// Who may answer, and what happens on timeout.
     pub asking: Asking,
 }
 
@@ -255,7 +255,7 @@ pub struct Backup {
     /// Names of configured jobs.
     pub jobs: Vec<Template>,
     pub tags: Vec<Template>,
-    /// The repository, if it is not the run's.
+    /// Overrides the run's repository.
     pub repository: Option<Template>,
 }
 
@@ -264,13 +264,13 @@ pub struct Restore {
     pub snapshot: Template,
     /// The path to restore; everything by default.
     pub path: Option<Template>,
-    /// The target; the original location if none.
+    /// The target directory; `None` restores in place.
     pub target: Option<Template>,
     /// Read everything back and compare it.
     pub verify: bool,
-    /// Delete files that the snapshot does not have.
+    /// Delete files that are not in the snapshot.
     pub delete: bool,
-    /// The repository, if it is not the run's.
+    /// Overrides the run's repository.
     pub repository: Option<Template>,
 }
 
@@ -278,11 +278,11 @@ pub struct Restore {
 pub struct Rescue {
     /// Hosts, jobs or HOST/JOB; every host if empty.
     pub names: Vec<Template>,
-    /// Use only snapshots until this time.
+    /// Use only snapshots taken up to this time.
     pub before: Option<Template>,
     /// The target directory; `/` for the running system.
     pub target: Template,
-    /// The repository, if it is not the run's.
+    /// Overrides the run's repository.
     pub repository: Option<Template>,
 }
 
@@ -290,7 +290,7 @@ pub struct Rescue {
 pub struct Rehearsal {
     /// Hosts, jobs, HOST/JOB or plan files; every job if empty.
     pub names: Vec<Template>,
-    /// The repository, if it is not the run's.
+    /// Overrides the run's repository.
     pub repository: Option<Template>,
 }
 
@@ -299,24 +299,24 @@ pub struct Database {
     pub snapshot: Template,
     /// The dump, if the snapshot has several.
     pub dump: Option<Template>,
-    /// Load only these databases from it.
+    /// Load only these databases from the dump.
     pub only: Vec<Template>,
-    /// The destination server or file; the original one if none.
+    /// The destination server or file; defaults to the original.
     pub to: Option<Template>,
     pub replace: bool,
-    /// Only find the snapshot and its dump.
+    /// Find the snapshot and its dump, but load nothing.
     pub dry_run: bool,
-    /// The repository, if it is not the run's.
+    /// Overrides the run's repository.
     pub repository: Option<Template>,
 }
 
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// The plan: its file or id, or, for `build`, the plan file.
+    /// The path or id of a built plan or, for `build`, the path of a plan file.
     pub file: Template,
     /// `apply`, `verify` or `build`.
     pub verb: String,
-    /// Further arguments of `lifeboat plan`.
+    /// Extra arguments for `lifeboat plan`.
     pub arguments: Vec<Template>,
 }
 

@@ -1,6 +1,7 @@
-//! The values of a runbook.
+//! The data model of a runbook.
 //!
-//! Everything that lint may report has its position in the file. Actions are data for the engine.
+//! Everything that lint may report carries its position in the file. Actions are plain data, which the engine
+//! executes.
 
 mod action;
 
@@ -20,30 +21,30 @@ pub use crate::runbook::model::action::{
     What,
 };
 
-/// The value of the first key in a runbook's file.
+/// The required value of a runbook's `schema` key.
 pub const SCHEMA: &str = "lifeboat.runbook/1";
 
 #[derive(Clone, Debug, Default)]
 pub struct Runbook {
-    /// Its name, which is that of its file.
+    /// The runbook's name, taken from its file name.
     pub name: String,
     pub title: String,
-    /// Its purpose, and when to use it.
+    /// The runbook's purpose and when to use it.
     pub description: String,
-    /// The person responsible for it.
+    /// The person responsible for the runbook.
     pub owner: Option<String>,
-    /// The objective for the duration of a recovery.
+    /// The recovery time objective: the maximum duration of a recovery.
     pub rto: Option<Duration>,
-    /// The objective for the age of restored data.
+    /// The recovery point objective: the maximum age of restored data.
     pub rpo: Option<Duration>,
     /// Values that a run needs.
     pub inputs: Vec<Named<Input>>,
-    /// Named texts made from inputs.
+    /// Named strings derived from the inputs.
     pub variables: Vec<Named<Template>>,
     pub secrets: Vec<Named<SecretSource>>,
-    /// Values for a runbook that runs this one as a step.
+    /// Values returned to a parent runbook that runs this one as a step.
     pub outputs: Vec<Named<Template>>,
-    /// The steps, in the order of the file.
+    /// The steps, in file order.
     pub steps: Vec<Step>,
 }
 
@@ -112,7 +113,7 @@ impl Phase {
 
 #[derive(Clone, Debug)]
 pub struct Step {
-    /// Its id, unique in its runbook.
+    /// The step's id, unique within its runbook.
     pub id: String,
     /// The position of the id in the file.
     pub span: Range<usize>,
@@ -121,18 +122,18 @@ pub struct Step {
     pub action: Action,
     /// Steps that must be done before this one.
     pub needs: Vec<Named<()>>,
-    /// The condition for doing it; always done if none.
+    /// The condition for running the step; `None` if it always runs.
     pub when: Option<Expression>,
-    /// Time limit for one attempt, or for a person.
+    /// The timeout for one attempt, or for a person to answer.
     pub timeout: Option<Duration>,
     pub retry: Retry,
-    /// The action after the last attempt.
+    /// The action to take if the last attempt fails.
     pub on_failure: OnFailure,
-    /// The step that undoes it in a rollback.
+    /// The step that undoes this step in a rollback.
     pub rollback: Option<Named<()>>,
-    /// Whether it can be repeated safely; the kind decides by default.
+    /// Whether the step is safe to repeat. The default depends on its kind.
     pub idempotent: Option<bool>,
-    /// Tests whether it was done, if a crash leaves that unknown.
+    /// Tests whether the step completed, if a crash has left it in doubt.
     pub check: Option<Condition>,
     pub drill: Drill,
 }
@@ -142,12 +143,12 @@ pub struct Step {
 pub struct Retry {
     /// Attempts beyond the first.
     pub count: u32,
-    /// The wait before the second attempt.
+    /// The delay before the second attempt.
     pub backoff: Duration,
-    /// The factor by which each further wait is longer.
+    /// The multiplier for each subsequent delay.
     pub factor: f64,
     pub max: Duration,
-    /// The random part of a wait, as a share from 0 to 1.
+    /// The random variation of each delay, as a fraction from 0 to 1.
     pub jitter: f64,
 }
 
@@ -158,7 +159,7 @@ impl Default for Retry {
     }
 }
 
-/// The action if a step fails permanently.
+/// The action to take if a step fails permanently.
 #[derive(Clone, Debug, Default)]
 pub enum OnFailure {
     /// The run stops here, and can be resumed.
@@ -168,33 +169,33 @@ pub enum OnFailure {
     Continue,
     /// Another step runs first; then the run continues.
     Step(Named<()>),
-    /// All finished steps are undone, last first, and the run ends.
+    /// All finished steps are undone in reverse order, and the run ends.
     Rollback,
 }
 
 /// How a drill treats a step.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum Drill {
-    /// It runs as usual; messages are marked `[DRILL]`.
+    /// The step runs as usual; messages are marked `[DRILL]`.
     #[default]
     Run,
     Skip,
-    /// Its messages go to these recipients instead.
+    /// The step's messages go to these recipients instead.
     Redirect(Vec<Template>),
 }
 
 impl Step {
-    /// Its title, with those of `values` filled in that are known.
+    /// The step's title, with all known values filled in.
     pub fn title_with(&self, values: &serde_json::Value) -> String {
         Template::of(self.title.as_str()).preview(values)
     }
 
-    /// Whether it may be repeated if a crash leaves unknown whether it was done.
+    /// Whether the step may be repeated after a crash has left it in doubt.
     pub fn may_repeat(&self) -> bool {
         self.idempotent.unwrap_or_else(|| self.action.is_idempotent())
     }
 
-    /// The steps inside it, if it is `parallel`.
+    /// The child steps of a `parallel` step; empty for other kinds.
     pub fn children(&self) -> &[Step] {
         match &self.action {
             Action::Parallel(steps) => steps,
@@ -202,7 +203,7 @@ impl Step {
         }
     }
 
-    /// Steps that are only done because of this one: after a failure, in a rollback, or to escalate.
+    /// The steps that this step can trigger: its failure handler, escalation and rollback.
     pub fn handlers(&self) -> impl Iterator<Item = &Named<()>> {
         let failure = match &self.on_failure {
             OnFailure::Step(step) => Some(step),
@@ -214,7 +215,7 @@ impl Step {
 }
 
 impl Runbook {
-    /// Every step; those inside `parallel` follow it.
+    /// Every step, with the children of a `parallel` step directly after their parent.
     pub fn all_steps(&self) -> Vec<&Step> {
         fn add<'a>(steps: &'a [Step], all: &mut Vec<&'a Step>) {
             for step in steps {
@@ -231,7 +232,7 @@ impl Runbook {
         self.all_steps().into_iter().find(|step| step.id == id)
     }
 
-    /// Ids of steps that are only done because of others.
+    /// The ids of steps that run only when another step triggers them.
     pub fn handler_ids(&self) -> BTreeSet<String> {
         self.all_steps().iter().flat_map(|step| step.handlers()).map(|name| name.name.clone()).collect()
     }

@@ -22,15 +22,15 @@ use crate::schema::values::integer;
 
 pub use crate::runbook::read::reader::is_name;
 
-/// Largest file of a runbook, in bytes.
+/// Maximum size of a runbook file, in bytes.
 pub const FILE_MAX_BYTES: u64 = 1 << 20;
 
-/// The runbooks with these texts, by name.
+/// Parses every runbook in `texts`, keyed by name, ignoring mistakes.
 pub fn read_all(texts: &BTreeMap<String, String>) -> BTreeMap<String, Runbook> {
     texts.iter().map(|(name, text)| (name.clone(), read(name, text).0)).collect()
 }
 
-/// The runbook `name`, as far as `source` can be parsed, and its mistakes.
+/// Parses as much of `source` as possible, and returns the runbook with its mistakes.
 pub fn read(name: &str, source: &str) -> (Runbook, Vec<Mistake>) {
     let (document, mut mistakes) = parse(source, FILE);
     let file = Table { table: document.get_ref(), span: 0..0, what: "the runbook".into() };
@@ -64,7 +64,7 @@ fn templates(table: &Table<'_, '_>, key: &'static str, mistakes: &mut Vec<Mistak
     entries.filter_map(|(key, value)| named(key, entry_template(value)?, mistakes)).collect()
 }
 
-/// Combines `value` with the name `key`, if that is valid in expressions.
+/// Pairs `value` with the name `key`, or reports a mistake if expressions cannot use that name.
 fn named<T>(key: &Key<'_>, value: T, mistakes: &mut Vec<Mistake>) -> Option<Named<T>> {
     let name = key.get_ref().to_string();
     if is_name(&name) {
@@ -144,7 +144,7 @@ impl InputKind {
         }
     }
 
-    /// Parses a text that a person has entered.
+    /// Parses user input as this type.
     pub fn parse(&self, text: &str) -> Result<Json, String> {
         let value = match self {
             InputKind::Integer => text.trim().parse::<i64>().map(Json::from).ok(),

@@ -1,7 +1,7 @@
 //! Reads values from TOML tables, each with its position.
 //!
-//! The schema check has already reported values of the wrong type; here they count as missing, so that the
-//! rest of the runbook can still be checked.
+//! The schema check has already reported values of the wrong type. Here they are treated as missing, so that
+//! the rest of the runbook can still be checked.
 
 use std::ops::Range;
 use std::time::Duration;
@@ -20,67 +20,60 @@ thread_local! {
     pub static ASKED: std::cell::RefCell<std::collections::BTreeSet<&'static str>> = Default::default();
 }
 
-/// One table, its position, and its name in messages.
+/// A TOML table, with its position and a label for messages.
 #[derive(Clone)]
 pub struct Table<'t, 'i> {
-    /// Its keys.
     pub table: &'t DeTable<'i>,
     /// The position of the table, or of its name.
     pub span: Range<usize>,
-    /// Its description, such as "step restore_db".
+    /// The table's label in messages, such as "step restore_db".
     pub what: String,
 }
 
 impl<'t, 'i> Table<'t, 'i> {
-    /// The value of `key`.
     pub fn get(&self, key: &'static str) -> Option<&'t Value<'i>> {
         #[cfg(test)]
         ASKED.with_borrow_mut(|asked| asked.insert(key));
         self.table.get(key)
     }
 
-    /// A text with its position.
+    /// A string with its position.
     pub fn text(&self, key: &'static str) -> Option<Named<()>> {
         self.texts(key).into_iter().next()
     }
 
-    /// A text without its position.
+    /// A string without its position.
     pub fn word(&self, key: &'static str) -> Option<String> {
         self.text(key).map(|text| text.name)
     }
 
-    /// A list of texts.
+    /// A list of strings with their positions.
     pub fn texts(&self, key: &'static str) -> Vec<Named<()>> {
         let texts = texts(self.get(key)).into_iter();
         texts.map(|(name, span)| Named { name: name.to_owned(), span, value: () }).collect()
     }
 
-    /// A text with placeholders.
     pub fn template(&self, key: &'static str) -> Option<Template> {
         self.templates(key).into_iter().next()
     }
 
-    /// A list of texts with placeholders.
     pub fn templates(&self, key: &'static str) -> Vec<Template> {
         self.texts(key).into_iter().map(|text| Template { text: text.name, span: text.span }).collect()
     }
 
-    /// A condition.
     pub fn expression(&self, key: &'static str) -> Option<Expression> {
         self.text(key).map(|text| Expression { text: text.name, span: text.span })
     }
 
-    /// A truth value.
     pub fn bool(&self, key: &'static str) -> Option<bool> {
         self.get(key)?.get_ref().as_bool()
     }
 
-    /// A duration.
     pub fn duration(&self, key: &'static str) -> Option<Duration> {
         duration::parse(&self.word(key)?).ok()
     }
 
-    /// Whole numbers; those out of range are left out.
+    /// A list of integers, skipping any that are out of range for `T`.
     pub fn integers<T: TryFrom<i64>>(&self, key: &'static str) -> Vec<T> {
         let items = self.get(key).map(items).unwrap_or_default();
         items.iter().filter_map(|item| T::try_from(integer(item.get_ref())?).ok()).collect()
@@ -90,15 +83,15 @@ impl<'t, 'i> Table<'t, 'i> {
         number(self.get(key)?.get_ref())
     }
 
-    /// A table inside this one.
+    /// A nested table.
     pub fn table(&self, key: &'static str) -> Option<Table<'t, 'i>> {
         let value = self.get(key)?;
         let what = format!("`{key}` of {}", self.what);
         Some(Table { table: value.get_ref().as_table()?, span: value.span(), what })
     }
 
-    /// The entries of a table with freely chosen names, in the order of the file, which for options is the
-    /// order in the question.
+    /// The entries of a table with user-defined keys. They are returned in file order, which is the order in
+    /// which a question shows its options.
     pub fn entries(&self, key: &'static str) -> Vec<(&'t Key<'i>, &'t Value<'i>)> {
         let table = self.get(key).and_then(|value| value.get_ref().as_table());
         let mut entries: Vec<_> = table.into_iter().flat_map(|table| table.iter()).collect();
@@ -114,7 +107,7 @@ pub fn is_name(name: &str) -> bool {
         && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_')
 }
 
-/// The value of an entry as a text with placeholders.
+/// An entry's value as a template, if it is a string.
 pub fn entry_template(value: &Value<'_>) -> Option<Template> {
     match value.get_ref() {
         DeValue::String(text) => Some(Template { text: text.to_string(), span: value.span() }),

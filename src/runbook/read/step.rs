@@ -17,14 +17,14 @@ use crate::runbook::schema::only;
 use crate::schema::check::{Value, listed, texts};
 use crate::schema::mistake::Mistake;
 
-/// How deep `parallel` steps may be nested.
+/// Maximum nesting depth of `parallel` steps.
 const DEPTH_MAX: u32 = 4;
-/// The default time between two checks of a condition.
+/// The default interval for polling a condition.
 const EVERY: Duration = Duration::from_secs(5);
 
 type Mistakes<'m> = &'m mut Vec<Mistake>;
 
-/// The steps of `[[step]]` in `around`. The first is in `phase`, unless it sets its own.
+/// Parses the `[[step]]` tables in `around`. `phase` is the default for the first step.
 pub fn steps(around: &Table<'_, '_>, mut phase: Phase, depth: u32, mistakes: Mistakes<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
     for (table, span) in listed(around.get("step")) {

@@ -1,4 +1,4 @@
-//! The report of a run for auditors: who did what and when, met objectives, and all shortcomings.
+//! A run's audit report: who did what and when, whether objectives were met, and any shortcomings.
 
 mod text;
 
@@ -28,31 +28,31 @@ pub struct Report {
     /// `live` or `drill`.
     pub mode: &'static str,
     pub state: &'static str,
-    /// The person who started it.
+    /// The person who started the run.
     pub operator: String,
     pub host: String,
     pub began: Timestamp,
-    /// When it ended, or the time of the last event.
+    /// When the run ended or, if it is still open, the time of its last event.
     pub ended: Timestamp,
     pub total_seconds: f64,
     /// Seconds of machine time; parallel steps are added up.
     pub machine_seconds: f64,
-    /// Seconds of waiting for people, also added up.
+    /// Seconds spent waiting for people, summed over all steps.
     pub people_seconds: f64,
-    /// Seconds of waiting in `wait` steps.
+    /// Seconds spent in `wait` steps.
     pub pause_seconds: f64,
-    /// The time until the last recovery step had ended, in seconds; null if there is none.
+    /// Seconds until the last recovery step ended; null if there was no complete recovery.
     pub recovered_seconds: Option<f64>,
-    /// The objective for that time, in seconds.
+    /// The recovery time objective (RTO), in seconds.
     pub rto_seconds: Option<u64>,
-    /// Whether it was met; null if there is none, or the run has not ended.
+    /// Whether the RTO was met; null if there is no RTO, or the run or its recovery did not complete.
     pub rto_met: Option<bool>,
-    /// The objective for the age of restored data, in seconds.
+    /// The recovery point objective (maximum age of restored data), in seconds.
     pub rpo_seconds: Option<u64>,
     pub phases: Vec<PhaseReport>,
     /// The steps, in the order in which they began.
     pub steps: Vec<StepReport>,
-    /// Shortcomings, as sentences.
+    /// Human-readable descriptions of shortcomings.
     pub gaps: Vec<String>,
     pub timeline: Vec<Event>,
     /// The number of lines in the journal, all of which were verified.
@@ -69,9 +69,9 @@ const NOUGHT: f64 = 0.0;
 #[derive(Clone, Debug, Serialize)]
 pub struct PhaseReport {
     pub phase: &'static str,
-    /// How many of its steps were started or skipped.
+    /// How many steps of this phase were started.
     pub steps: usize,
-    /// From the start of its first step to the end of its last one, in seconds.
+    /// Seconds from the start of the phase's first step to the end of its last.
     pub seconds: f64,
 }
 
@@ -87,9 +87,9 @@ pub struct StepReport {
     pub seconds: f64,
     pub people_seconds: f64,
     pub attempts: u32,
-    /// The person who decided it.
+    /// The person who decided the outcome.
     pub by: Option<String>,
-    /// Why it failed or was skipped.
+    /// Why the step failed or was skipped.
     pub error: Option<String>,
     /// The summary that the step's command printed.
     pub summary: Option<String>,
@@ -171,7 +171,7 @@ fn step_report(path: &str, step: &StepState, now: Timestamp) -> StepReport {
     }
 }
 
-/// Why a step that is done was only partly successful, according to its exit status.
+/// If a completed step's exit status shows only partial success, returns the reason.
 fn shortfall(step: &StepState) -> Option<String> {
     let by_lifeboat =
         ["backup", "restore", "rescue", "drill", "database", "plan"].contains(&step.kind.as_str());
@@ -181,7 +181,7 @@ fn shortfall(step: &StepState) -> Option<String> {
     Some(told.unwrap_or(kind.meaning()).to_owned())
 }
 
-/// The time until the last recovery step ended; none if one failed, wholly or in part.
+/// The time until the last recovery step ended; `None` if any of them failed, even in part.
 fn recovered(state: &RunState) -> Option<Duration> {
     let of_recovery = state.steps.values().filter(|step| step.phase == Phase::Recovery.as_str());
     let is_whole = |step: &&StepState| {

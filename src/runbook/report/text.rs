@@ -1,4 +1,4 @@
-//! A run's records as sentences, and its report as a document for people.
+//! Formats a run's records as sentences, and its report as a human-readable document.
 
 use std::time::Duration;
 
@@ -79,7 +79,7 @@ pub fn line(entry: &Entry) -> String {
     text.chars().map(|c| if c.is_control() { ' ' } else { c }).collect()
 }
 
-/// The report for auditors, in the requested format.
+/// The audit report as a document that can be rendered in any output format.
 pub fn document(report: &Report) -> Document {
     let mut document = Document::new(format!("Report of run {}", report.run));
     document.more(Body::Pairs(facts(report)));

@@ -1,7 +1,7 @@
 //! A runbook on paper: a checklist for when no computer works.
 //!
-//! It contains everything that would otherwise be looked up: the inputs with their usual values, every step
-//! with space for who did it and when, and the recipients with their phone numbers.
+//! The checklist contains everything that would otherwise be looked up: the inputs with their defaults, every
+//! step with space for who did it and when, and the recipients with their phone numbers.
 
 use crate::base::duration::spell;
 use crate::runbook::engine::PlannedStep;
@@ -10,10 +10,10 @@ use crate::runbook::show::{Person, objectives};
 use crate::text::format::counted;
 use crate::text::report::{Body, Report};
 
-/// Space to write; underscores would be markup in Markdown.
+/// A blank to fill in by hand. It uses dots, because underscores are markup in Markdown.
 const BLANK: &str = "......................";
 
-/// Steps of the plan by phase; those that are done only if needed come last.
+/// Groups the steps by phase. Steps that run only if needed come last.
 fn chapters(planned: &[PlannedStep]) -> Vec<(&'static str, Vec<&PlannedStep>)> {
     let mut chapters: Vec<(&'static str, Vec<&PlannedStep>)> = Phase::ALL
         .iter()
@@ -42,7 +42,7 @@ fn remarks(step: &PlannedStep) -> Vec<String> {
     remarks
 }
 
-/// The checklist, to be printed from Markdown or a page.
+/// The checklist, for printing as Markdown or HTML.
 pub fn checklist(runbook: &Runbook, planned: &[PlannedStep], people: &[Person]) -> Report {
     let mut report = Report::new(&runbook.title);
     let mut paragraph = |text: String| {
@@ -78,7 +78,7 @@ pub fn checklist(runbook: &Runbook, planned: &[PlannedStep], people: &[Person]) 
     report
 }
 
-/// An input with its description, its usual value, and space for the actual one.
+/// An input with its description, its default, and a blank for the actual value.
 fn input(input: &Named<Input>) -> (String, String) {
     (format!("<{}>", input.name), format!("{} {BLANK}", meaning(input)))
 }

@@ -1,4 +1,4 @@
-//! Captures how the machine starts: firmware, boot loaders, kernels, initial RAM disks.
+//! Captures how the machine boots: firmware, boot loaders, kernels, initial RAM disks.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use crate::system::parse::{efi, text};
 
 /// Usual mount points of an EFI system partition.
 const EFI_DIRECTORIES: [&str; 3] = ["/boot/efi", "/efi", "/boot"];
-/// Its last byte is 1 if the firmware checks signatures.
+/// The EFI variable whose last byte is 1 if Secure Boot is enabled.
 const SECURE_BOOT: &str = "/sys/firmware/efi/efivars/SecureBoot-8be4df61-93ca-11d2-aa0d-00e098032b8c";
 
 pub fn collect(probe: &mut Probe) -> Boot {
@@ -23,7 +23,7 @@ pub fn collect(probe: &mut Probe) -> Boot {
     boot
 }
 
-/// Adds facts from other sections: versions of packages, and disks whose first sector contains GRUB.
+/// Adds data from other sections: package versions, and the disks with GRUB in their first sector.
 pub fn finish(boot: &mut Boot, packages: &Packages, grub_disks: Vec<String>) {
     let version = |names: &[&str]| {
         let found = packages.installed.iter().find(|package| names.contains(&package.name.as_str()));

@@ -4,7 +4,7 @@ use crate::system::capture::probe::Probe;
 use crate::system::model::containers::{Containers, Engine};
 use crate::system::parse::{containers, text};
 
-/// Most items inspected by one command: the length of a command line is limited.
+/// Maximum items per inspect command, because command lines are limited in length.
 const BATCH: usize = 200;
 
 pub fn collect(probe: &mut Probe) -> Containers {
@@ -21,7 +21,7 @@ pub fn collect(probe: &mut Probe) -> Containers {
         found.engines.extend(engine(probe, "podman", "{{.Client.Version}}"));
     }
     for tree in ["/etc/containers/systemd", "/etc/docker"] {
-        // Keeps daemon.json and registries' certificates. The keys of swarms and registries are secrets.
+        // Keeps daemon.json and registry certificates. Marked secret because of swarm and registry keys.
         probe.keep_tree(tree, true);
     }
     found
@@ -51,7 +51,7 @@ fn engine(probe: &mut Probe, program: &str, format: &str) -> Option<Engine> {
             }
         }
     }
-    // The output comes in batches.
+    // Sort across batches.
     engine.containers.sort_by(|left, right| left.name.cmp(&right.name));
     engine.images.sort_by(|left, right| left.id.cmp(&right.id));
     engine.volumes.sort_by(|left, right| left.name.cmp(&right.name));
@@ -59,7 +59,7 @@ fn engine(probe: &mut Probe, program: &str, format: &str) -> Option<Engine> {
     Some(engine)
 }
 
-/// Warns if the output could not be read.
+/// Adds the parsed output to `engine`. Returns false if it cannot be parsed.
 fn read(what: &str, output: &str, engine: &mut Engine) -> bool {
     fn add<T>(place: &mut Vec<T>, found: Option<Vec<T>>) -> bool {
         let is_read = found.is_some();

@@ -18,7 +18,7 @@ pub fn collect(probe: &mut Probe) -> Host {
         }
         let machine = probe.run("uname.txt", "uname", &["-m"]);
         host.architecture = machine.map(|machine| machine.trim().to_owned()).unwrap_or_default();
-        // It exits with 1 if the output is `none`.
+        // systemd-detect-virt exits with 1 when it prints `none`.
         let virtualization = probe.run_allowing("virtualization.txt", "systemd-detect-virt", &[], &[1]);
         host.virtualization = virtualization.as_deref().and_then(text::some);
         host.hardware = hardware(probe);

@@ -1,11 +1,11 @@
 //! Access to the examined machine: its programs and its files.
 //!
-//! Collectors have no other access, so that tests can replace the machine by a recording. Programs run with
-//! a time limit, with the language set to C, with the system's own directories in their path (cron's often
-//! lacks `/usr/sbin`), and never through a shell.
+//! Collectors have no other access, so tests can replace the machine with a recording. Programs run with a
+//! time limit, in the C locale, with the system directories in `PATH` (cron's often lacks `/usr/sbin`), and
+//! never through a shell.
 //!
-//! Files of a system in another directory are opened inside that directory (`sys::rooted`), so that its
-//! absolute links lead to its own files and not to those of the running system.
+//! For a system rooted in another directory, paths are resolved inside that directory (`sys::rooted`), so
+//! that absolute symlinks do not lead to the running system's files.
 
 use std::path::Path;
 use std::time::Duration;
@@ -21,7 +21,7 @@ const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Call {
-    /// The name of the file for its output, such as `lsblk.json`.
+    /// The file name under which the output is kept, such as `lsblk.json`.
     pub name: String,
     pub program: String,
     pub arguments: Vec<String>,
@@ -40,10 +40,10 @@ pub enum Answer {
     Ran {
         output: Vec<u8>,
         is_cut: bool,
-        /// Its exit status, if it ended by itself.
+        /// The exit status, if the program exited normally.
         status: Option<i32>,
         is_timed_out: bool,
-        /// How it ended, to follow its name in a message.
+        /// How the program ended, worded to follow its name in a message.
         report: String,
     },
 }
@@ -57,7 +57,7 @@ pub trait Machine: Send + Sync {
 
     fn run(&self, call: &Call, limit: Duration, interrupt: &Interrupt) -> Answer;
 
-    /// Reads at most `max_bytes` of a file; also of a block device, if `devices` is set.
+    /// Reads at most `max_bytes` of a file. Block devices are allowed only if `devices` is set.
     fn read(&self, path: &str, max_bytes: usize, devices: bool) -> SysResult<ReadFile>;
 
     fn list(&self, path: &str) -> SysResult<Vec<String>>;

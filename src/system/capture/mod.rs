@@ -1,9 +1,9 @@
 //! Captures a machine: collectors examine it in parallel, and their results become one document.
 //!
-//! Each collector has its own thread and time limit, and no other depends on it. If one fails, hangs or
-//! panics, only its own section is missing, with a warning in the document; the backup never fails because
-//! of it. A collector that is blocked in the kernel (for example by a dead network file system) cannot be
-//! ended: its thread is left behind, and its section stays empty.
+//! Collectors are independent, each with its own thread and time limit. If a collector fails, hangs or
+//! panics, only its section is missing, with a warning in the document; the backup never fails because of it.
+//! A collector that is blocked in the kernel (for example by a dead network file system) cannot be killed:
+//! its thread is abandoned, and its section stays empty.
 
 mod accounts;
 mod boot;
@@ -43,9 +43,9 @@ use crate::system::model::{CollectorReport, Outcome, SCHEMA, SystemState};
 
 /// Default time limit for each collector.
 pub const TIME_LIMIT: Duration = Duration::from_secs(120);
-/// How much longer its thread is waited for: programs are asked to end before they are killed.
+/// Extra wait after a collector's time limit, since programs are asked to exit before being killed.
 const GRACE: Duration = Duration::from_secs(8);
-/// Interval between two checks for an interrupt.
+/// How often to check for an interrupt.
 const POLL: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Debug)]
@@ -59,7 +59,7 @@ pub struct Options {
 }
 
 impl Options {
-    /// The running system, at `now`.
+    /// Default options for capturing the running system at `now`.
     pub fn new(now: Timestamp) -> Self {
         Self { root: PathBuf::from("/"), keeps_luks_headers: false, time_limit: TIME_LIMIT, now }
     }
@@ -91,9 +91,9 @@ const COLLECTORS: [(&str, Collector); 10] = [
 /// One collector's part of the document.
 struct Section {
     is_empty: bool,
-    /// Its length as JSON without spaces.
+    /// The section's size as compact JSON.
     json_bytes: u64,
-    /// Moves it to its place.
+    /// Stores the section in its field of the state.
     put: Box<dyn FnOnce(&mut SystemState) + Send>,
 }
 
@@ -119,8 +119,8 @@ struct Yield {
     elapsed: Duration,
 }
 
-/// Captures the system below `options.root`. It only fails if that directory does not exist; everything else
-/// that cannot be captured is a warning of its collector.
+/// Captures the system below `options.root`. Fails only if that directory cannot be opened; any other problem
+/// becomes a collector warning.
 pub fn capture(options: &Options, interrupt: &Interrupt, monitor: &dyn Monitor) -> SysResult<Captured> {
     let machine = Live::open(&options.root)?;
     Ok(capture_machine(Arc::new(machine), options, interrupt, monitor))
@@ -153,7 +153,7 @@ pub fn capture_machine(
                 take(one, &mut captured);
             }
             Err(RecvTimeoutError::Timeout) if !left.is_zero() && !interrupt.is_set() => {}
-            // All threads have ended, or the remaining ones are no longer waited for.
+            // All threads have ended, or the wait timed out or was interrupted.
             Err(_) => break,
         }
     }
@@ -189,13 +189,13 @@ fn start(
             let elapsed = begun.elapsed();
             let _ = sender.send(Yield { index, section, kept, warnings, is_timed_out, elapsed });
         };
-        // If no thread can be started, its sender is dropped, which looks like an end without a result.
+        // If spawning fails, the sender is dropped and the collector is reported as having no result.
         drop(thread::Builder::new().name(format!("capture-{name}")).spawn(work));
     }
     yields
 }
 
-/// The report of a collector that never answered.
+/// The report for a collector that never returned a result.
 fn give_up(name: &str, elapsed: Duration, limit: Duration) -> CollectorReport {
     let is_late = elapsed >= limit;
     let why = if is_late {
@@ -237,7 +237,7 @@ fn take(mut one: Yield, captured: &mut Captured) {
     captured.files.extend(one.kept);
 }
 
-/// Adds facts that need several sections, and sorts lists.
+/// Fills in fields that depend on several sections, and sorts the lists.
 fn finish(captured: &mut Captured) {
     let state = &mut captured.state;
     let mut disks = Vec::new();

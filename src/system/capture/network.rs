@@ -45,7 +45,7 @@ pub fn collect(probe: &mut Probe) -> Network {
     network
 }
 
-/// Packages leave directories behind when they are removed, so this looks for the program.
+/// Checks for the manager's program, because removed packages leave their directories behind.
 fn is_used(probe: &Probe, manager: &str) -> bool {
     let programs: &[&str] = match manager {
         "netplan" => &["/usr/sbin/netplan"],
@@ -144,7 +144,7 @@ fn firewall(probe: &mut Probe) -> Firewall {
     if !firewall.rules.is_empty() {
         firewall.nft = probe.run("nft.txt", "nft", &["list", "ruleset"]);
     }
-    // iptables-save would load the modules of the old tables, so it is only run if they are in use.
+    // iptables-save would load the legacy kernel modules, so run it only if they are already in use.
     for (tables, program) in [("ip", "iptables-legacy-save"), ("ip6", "ip6tables-legacy-save")] {
         if probe.peek(&format!("/proc/net/{tables}_tables_names")).is_none() {
             continue;

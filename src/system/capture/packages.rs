@@ -32,7 +32,7 @@ fn debian(probe: &mut Probe) -> Packages {
     if installed.is_empty() {
         probe.warn("no package could be read from dpkg's database");
     }
-    // Without this file (apt has never run), every installed package counts as requested.
+    // Without this file (apt has never run), every package is treated as manually installed.
     let states = probe.file("/var/lib/apt/extended_states").unwrap_or_default();
     dpkg::mark(&mut installed, &states);
     let architectures = probe.file("/var/lib/dpkg/arch").unwrap_or_default();
@@ -63,7 +63,7 @@ fn debian(probe: &mut Probe) -> Packages {
     for file in ["/etc/apt/preferences", "/etc/apt/apt.conf"] {
         probe.file(file);
     }
-    // Both contain passwords of repositories.
+    // Both paths contain repository passwords.
     probe.secret("/etc/apt/auth.conf");
     probe.keep_tree("/etc/apt/auth.conf.d", true);
     let directories = ["/etc/apt/trusted.gpg.d", "/etc/apt/keyrings", "/usr/share/keyrings"];
@@ -119,7 +119,7 @@ fn redhat(probe: &mut Probe) -> Packages {
     packages
 }
 
-/// Packages that the user requested from dnf; without repositories, so that it contacts no server.
+/// Asks dnf for the manually installed packages. Repositories are disabled to keep it offline.
 fn asked_for(probe: &mut Probe, root: &str) -> Option<String> {
     let mut arguments = vec!["-q", "-C", "--disablerepo=*"];
     if root != "/" {
@@ -149,7 +149,7 @@ fn arch(probe: &mut Probe) -> Packages {
     }
 }
 
-/// Keeps keyrings: each file of `directories`, and `files`.
+/// Keeps the keyrings found in `directories` or listed in `files`.
 fn keep_keys(probe: &mut Probe, directories: &[&str], files: &[&str], packages: &mut Packages) {
     let mut paths: Vec<String> = directories.iter().flat_map(|place| probe.keep_tree(place, false)).collect();
     for file in files {

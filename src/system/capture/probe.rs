@@ -13,7 +13,7 @@ use crate::sys::rooted::ReadFile;
 use crate::system::capture::machine::{Answer, Call, Machine};
 use crate::system::model::RawFile;
 
-/// Most levels that [`Probe::keep_tree`] descends.
+/// Maximum depth for [`Probe::keep_tree`].
 const TREE_DEPTH_MAX: u32 = 8;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -30,7 +30,7 @@ pub struct Probe {
     pub keeps_luks_headers: bool,
     /// Files and outputs kept beside the document.
     pub kept: Vec<Kept>,
-    /// Facts that could not be determined, as sentences.
+    /// Human-readable warnings about anything that could not be captured.
     pub warnings: Vec<String>,
     /// True if something was left out because of the time limit.
     pub is_timed_out: bool,
@@ -167,7 +167,7 @@ impl Probe {
         }
     }
 
-    /// A small file of the kernel, trimmed and not kept; `None` if it is missing or empty.
+    /// Reads and trims a small kernel file without keeping it; `None` if it is missing or empty.
     pub fn peek(&self, path: &str) -> Option<String> {
         let read = self.machine.read(path, 1 << 16, false).ok()?;
         let text = String::from_utf8_lossy(&read.bytes).trim_matches(['\n', ' ', '\0']).to_owned();
@@ -208,7 +208,7 @@ impl Probe {
         self.machine.is_dir(path)
     }
 
-    /// Reads and keeps files in a directory whose names `wanted` accepts; returns sorted paths and texts.
+    /// Reads and keeps the files in `directory` that `wanted` accepts. Returns sorted paths with contents.
     pub fn files(&mut self, directory: &str, wanted: impl Fn(&str) -> bool) -> Vec<(String, String)> {
         let mut found = Vec::new();
         for name in self.list(directory).into_iter().filter(|name| wanted(name)) {
@@ -275,7 +275,7 @@ impl Probe {
     }
 }
 
-/// The path below `files` under which a file of the machine is kept; it cannot lead elsewhere.
+/// The path under which a captured file is kept. It cannot escape `files/`.
 pub fn kept_path(path: &str) -> String {
     let names = path.split('/').filter(|name| !matches!(*name, "" | "." | ".."));
     format!("files/{}", names.collect::<Vec<_>>().join("/"))

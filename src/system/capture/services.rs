@@ -47,7 +47,7 @@ fn systemd(probe: &mut Probe) -> Services {
     let target = ["/etc/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
     let target = target.iter().find_map(|place| probe.link(&format!("{place}/default.target")));
     services.default_target = target.and_then(|path| path.rsplit('/').next().map(str::to_owned));
-    // systemctl only works if systemd is running.
+    // Runtime state is only available if systemd is running.
     if probe.is_live() && probe.is_dir("/run/systemd/system") {
         read_running(probe, &mut services);
     }

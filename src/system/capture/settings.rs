@@ -53,12 +53,12 @@ fn sysctl(probe: &mut Probe) -> Vec<Sysctl> {
     for (path, file) in drop_ins(probe, "sysctl.d") {
         settings::read_sysctl(&file, &path, &mut found);
     }
-    // Every tool reads it last.
+    // Every tool reads /etc/sysctl.conf last.
     if let Some(file) = probe.file("/etc/sysctl.conf") {
         settings::read_sysctl(&file, "/etc/sysctl.conf", &mut found);
     }
     if probe.is_live() {
-        // It exits with 255 if a single parameter cannot be read.
+        // sysctl exits with 255 if even one parameter is unreadable.
         let output = probe.run_allowing("sysctl.txt", "sysctl", &["-a"], &[1, 255]).unwrap_or_default();
         let running = settings::parse_running(&output);
         for parameter in found.values_mut() {

@@ -1,11 +1,11 @@
 //! PostgreSQL with `pg_basebackup`: the files of a whole cluster as one tar, with the log that makes them
 //! consistent.
 //!
-//! The tar is streamed to standard output, which `pg_basebackup` supports for clusters without further
+//! The tar is streamed to standard output, which `pg_basebackup` supports for clusters without additional
 //! tablespaces. It contains `backup_manifest`, so `pg_verifybackup` can verify a restored copy file by file.
 //! The log is fetched at the end (`--wal-method=fetch`), so the server must keep it for the duration of the
-//! backup (`wal_keep_size`, or a slot); otherwise `pg_basebackup` reports that and fails. It needs a user
-//! with the right to replicate.
+//! backup (`wal_keep_size`, or a slot); otherwise `pg_basebackup` fails with an error. The user needs the
+//! replication privilege.
 
 use crate::repo::attachment::{Attachment, ContributeError, Sink};
 use crate::system::database::caveats;
@@ -16,7 +16,7 @@ use crate::system::database::postgres::{connection, psql, with_secrets};
 pub const FILE: &str = "base.tar";
 
 impl Source {
-    /// Names the unlogged tables, whose rows `pg_basebackup` leaves out.
+    /// Records a caveat that lists the unlogged tables, whose rows `pg_basebackup` leaves out.
     fn name_unlogged(&self, into: &mut Attachment, sink: &mut dyn Sink) -> Result<(), ContributeError> {
         let server = &self.spec.server;
         let databases = "SELECT datname FROM pg_database WHERE datallowconn ORDER BY 1";
@@ -24,7 +24,7 @@ impl Source {
                      WHERE relkind = 'r' AND relpersistence = 'u' ORDER BY 1";
         let mut tables = Vec::new();
         for name in self.ask(psql(server, "postgres"), databases)?.lines() {
-            // A user who may replicate need not have access to every database.
+            // A replication user may not have access to every database.
             let found = self.ask(psql(server, name), query);
             let found = found.unwrap_or_else(|_| format!("any in {name} (which cannot be queried)"));
             tables.extend(found.lines().map(str::to_owned));

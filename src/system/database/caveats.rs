@@ -1,15 +1,15 @@
-//! Names the things that a database's own programs do not bring back as they were.
+//! Caveats: anything that a database's own tools do not restore faithfully.
 //!
-//! A backup warns of them and records them with the dump, because the person who restores it has not seen
-//! that warning.
+//! A backup warns about each caveat and also records it with the dump, because the person restoring the dump
+//! will not have seen the warning.
 
 use crate::repo::attachment::{Attachment, Sink};
 
-/// The beginning of their keys among the details of a dump.
+/// The key prefix for caveats in a dump's details.
 const KEY: &str = "caveat ";
 const NAMED_MAX: usize = 10;
 
-/// Records that `what` is true of `names`, if there are any.
+/// Records and reports the caveat `what` for the objects in `names`. Does nothing if there are none.
 pub(super) fn record(into: &mut Attachment, sink: &mut dyn Sink, what: &str, names: &[String]) {
     if names.is_empty() {
         return;

@@ -55,7 +55,7 @@ pub struct Source {
 }
 
 impl Source {
-    /// The output of a program; fails if the program does.
+    /// Runs a program and returns its output; fails if the program does.
     pub fn ask(&self, mut invocation: Invocation, input: &str) -> Result<String, ContributeError> {
         let program = Path::new(&invocation.program).display().to_string();
         invocation.output_max_bytes = Some(ANSWER_MAX_BYTES);
@@ -90,13 +90,13 @@ impl Source {
         Err(first.unwrap_or_else(|| ContributeError("no program is given".into())))
     }
 
-    /// Starts a program within the time limit of the dump.
+    /// Starts a program, subject to the dump's time limit.
     pub fn start(&self, mut invocation: Invocation) -> Result<Dialogue, ContributeError> {
         invocation.time_limit = self.spec.time_limit;
         Dialogue::start(&invocation, &self.interrupt).map_err(not_started)
     }
 
-    /// Starts a program that reads nothing.
+    /// Starts a program with its standard input closed.
     pub fn listen(&self, invocation: Invocation) -> Result<Dialogue, ContributeError> {
         let mut dialogue = self.start(invocation)?;
         dialogue.hang_up();

@@ -1,6 +1,6 @@
-//! The output of any program, for databases that Lifeboat does not support itself.
+//! Dumps a database that Lifeboat has no built-in support for, by storing the output of any program.
 //!
-//! The program is responsible for a consistent dump; Lifeboat makes sure that it succeeded.
+//! The program is responsible for the dump's consistency; Lifeboat checks that the program succeeded.
 
 use crate::repo::attachment::{Attachment, ContributeError, Sink};
 use crate::system::database::client::{Source, file};

@@ -1,4 +1,4 @@
-//! `manifest.json`: the description beside the dumps, for restoring them with or without Lifeboat.
+//! `manifest.json`: describes the dumps beside it, so they can be restored with or without Lifeboat.
 
 use std::collections::BTreeMap;
 
@@ -10,7 +10,7 @@ use crate::system::database::{mysql, postgres};
 
 pub const FILE: &str = "manifest.json";
 pub const SCHEMA: &str = "lifeboat.database/1";
-/// Its role among the attachment's files.
+/// The manifest's role among the attachment's files.
 pub const ROLE: &str = "manifest";
 
 /// The origin of a dump, and the expected results of queries on a restored database.
@@ -22,10 +22,10 @@ pub struct Manifest {
     pub version: Option<String>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tool: Option<String>,
-    /// Its position in the server's log.
+    /// The dump's position in the server's log.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub position: Option<String>,
-    /// Commands that restore it with nothing but the database's own programs, line by line.
+    /// Commands that restore the dump using only the database's own tools, one per line.
     pub restore: Vec<String>,
     pub databases: Vec<Database>,
 }
@@ -34,13 +34,13 @@ pub struct Manifest {
 pub struct Database {
     pub name: String,
     pub file: String,
-    /// Expected results by query, such as `SELECT count(*) …`, from the moment of the dump.
+    /// Maps each query, such as `SELECT count(*) …`, to its result at the time of the dump.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub expect: BTreeMap<String, String>,
 }
 
 impl Database {
-    /// The rows of all tables together.
+    /// The total row count of all tables.
     pub fn rows(&self) -> u64 {
         let is_of_rows = |query: &str| query != postgres::TABLES && query != mysql::TABLES;
         let counts = self.expect.iter().filter(|(query, _)| is_of_rows(query));

@@ -5,10 +5,10 @@
 //! each is dumped in its state at that time, and a warning names them. If the server keeps a binary log, the
 //! dump starts with the position of its snapshot, which is copied to the record.
 //!
-//! Each database becomes two files that name no database: its tables, and its programs (views, routines,
-//! triggers and events). Tables can then be loaded beside the ones that they replace; programs cannot be
-//! moved, so they are loaded last. Users and grants are in a separate file: the database `mysql` itself is
-//! not dumped, because it does not fit any other version.
+//! Each database becomes two files, neither of which mentions the database's name: one for its tables, and
+//! one for its programs (views, routines, triggers and events). Tables can then be loaded beside the tables
+//! they replace; programs cannot be moved, so they are loaded last. Users and grants are in a separate file.
+//! The `mysql` database itself is not dumped, because it is incompatible with other server versions.
 
 mod rights;
 mod schema;
@@ -28,11 +28,11 @@ pub use crate::system::database::mysql::split::quoted;
 use crate::system::database::mysql::split::{Contents, Split};
 use crate::system::database::spec::{Engine, Server, file_name};
 
-/// Settings of every run of the dump program.
+/// Options common to all table and program dumps.
 const SETTINGS: [&str; 5] =
     ["--single-transaction", "--quick", "--hex-blob", "--skip-dump-date", "--default-character-set=utf8mb4"];
 
-/// The number of tables in the current database, without the ones that a load uses as marks.
+/// Counts the tables in the current database, excluding the marker table created by a load.
 pub const TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE() \
                       AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') \
                       AND table_name <> 'lifeboat_loaded'";
@@ -47,7 +47,7 @@ impl Source {
         Ok(answer.lines().map(|line| line.split('\t').map(unescaped).collect()).collect())
     }
 
-    /// A run of the dump program.
+    /// Builds an invocation of the dump program.
     fn dumping<'w>(&'w self, dump: &str, more: impl IntoIterator<Item = &'w str>) -> Invocation {
         let options = self.spec.server.options.iter().map(String::as_str);
         let words: Vec<&str> = SETTINGS.into_iter().chain(options).chain(more).collect();
@@ -70,8 +70,7 @@ impl Source {
             (false, _) => {}
         }
         if self.is_mariadb() {
-            // Includes the former rows of system-versioned tables. Older programs only warn about the unknown
-            // option.
+            // Include the history of system-versioned tables. Older versions only warn about this option.
             words.push("--loose-dump-history".into());
         } else {
             // Otherwise the dump would overwrite the record of executed transactions on the target server.
@@ -118,7 +117,7 @@ impl Source {
         defaults: &str,
         sink: &mut dyn Sink,
     ) -> Result<(), ContributeError> {
-        // MySQL's program looks at all views, whatever it is to write, and fails at the first that is broken.
+        // mysqldump inspects every view, whatever it is dumping, and fails at the first broken view.
         let broken = schema.broken_views.iter().map(|view| format!("--ignore-table={}.{view}", schema.name));
         // The dump would otherwise claim transactions that the target server has not seen.
         let broken = broken.chain((!self.is_mariadb()).then(|| "--set-gtid-purged=OFF".to_owned()));
@@ -182,7 +181,7 @@ impl Source {
                 let history = if contents.with_history.contains(table) { " FOR SYSTEM_TIME ALL" } else { "" };
                 (format!("SELECT COUNT(*) FROM {}{history}", quoted(table)), rows.to_string())
             };
-            // Without tables, their number is compared.
+            // Also compare the table count, so that a database without tables is still verified.
             let tables = (TABLES.to_owned(), contents.rows.len().to_string());
             let own = contents.rows.iter().filter(|(table, _)| !contents.indirect.contains(*table));
             let expect =
@@ -201,7 +200,7 @@ impl Source {
     }
 }
 
-/// A value as it was before the client escaped it for its line.
+/// Undoes the escaping that the client applies to values in batch mode.
 fn unescaped(value: &str) -> String {
     let mut text = String::new();
     let mut chars = value.chars();
@@ -222,7 +221,7 @@ fn unescaped(value: &str) -> String {
     text
 }
 
-/// `text` as a literal of SQL.
+/// Quotes `text` as an SQL literal.
 pub fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
 }
@@ -235,10 +234,10 @@ pub fn programs(engine: Engine) -> (&'static [&'static str], &'static [&'static 
     }
 }
 
-/// `program` with the server's address before `arguments`.
+/// Builds an invocation of `program`, with the connection options before `arguments`.
 pub fn with_server(server: &Server, program: &str, arguments: &[&str]) -> Invocation {
     let mut words: Vec<String> = Vec::new();
-    // These options must come first.
+    // `--defaults-extra-file` must be the first option.
     words.extend(
         server.credentials_file.as_ref().map(|file| format!("--defaults-extra-file={}", file.display())),
     );
@@ -254,12 +253,12 @@ pub fn with_server(server: &Server, program: &str, arguments: &[&str]) -> Invoca
     }
 }
 
-/// The client, with plain lines as output.
+/// Builds an invocation of the client that prints plain, tab-separated rows.
 pub fn client_of(server: &Server, client: &str) -> Invocation {
     with_server(server, client, &["--batch", "--skip-column-names", "--default-character-set=utf8mb4"])
 }
 
-/// The position recorded in a dump: GTID if there is one, and binary log.
+/// The GTID and binary log position recorded in a dump, where present.
 fn position(head: &[u8], tail: &[u8]) -> Option<String> {
     let (head, tail) = (String::from_utf8_lossy(head), String::from_utf8_lossy(tail));
     let between = |text: &str, mark: &str| {

@@ -10,8 +10,8 @@
 //!
 //! Compression is off, because compressed data does not deduplicate.
 //!
-//! Templates are dumped last, one at a time, because nobody can create a database from one in use.
-//! `template1` is left out while it is as PostgreSQL creates it, and `template0` always.
+//! Templates are dumped last, one at a time, because a template cannot be copied while it is in use. Unless
+//! explicitly named, `template0` is skipped, and so is an unmodified `template1`.
 //!
 //! The rows of all tables are counted, however large they are: a comparison without the largest tables would
 //! say little. That reads each table once more; `verify = false` saves the time.
@@ -32,9 +32,9 @@ use crate::system::database::postgres::roles::Globals;
 use crate::system::database::spec::{Server, file_name};
 
 const COUNTED_AT_ONCE: usize = 100;
-/// Most databases with simultaneous snapshots; each takes a connection.
+/// Maximum number of databases with a snapshot open at once; each needs a connection.
 const DATABASES_MAX: usize = 64;
-/// Options of `pg_dump` that leave out tables or rows, whose counts would then not fit the dump.
+/// `pg_dump` options that leave out tables or rows, so that row counts would not match the dump.
 const SELECTING: [&str; 12] = [
     "--exclude-",
     "--table",
@@ -49,7 +49,7 @@ const SELECTING: [&str; 12] = [
     "-N",
     "-s",
 ];
-/// The number of tables, apart from temporary ones and those of extensions.
+/// Counts the tables, excluding temporary tables and those owned by extensions.
 pub const TABLES: &str = "SELECT count(*) FROM pg_class c \
                           WHERE relkind IN ('r', 'p') AND relpersistence <> 't' \
                       AND relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema') \
@@ -63,12 +63,11 @@ const MARK: &str = "--lifeboat-end-of-answer--";
 struct Cluster {
     version: String,
     system: String,
-    /// The data directory; none if the user has no right to know it.
+    /// The data directory; `None` if the user may not read that setting.
     directory: Option<String>,
     databases: Vec<Found>,
 }
 
-/// A database of the server.
 #[derive(Debug, Deserialize)]
 struct Found {
     name: String,
@@ -112,7 +111,7 @@ impl Source {
         }
     }
 
-    /// The databases to dump, in groups whose snapshots are taken together. Warns of those that cannot be.
+    /// The databases to dump, in groups that are snapshotted together. Reports any that refuse connections.
     fn groups(&self, all: Vec<Found>, sink: &mut dyn Sink) -> Result<Vec<Vec<String>>, ContributeError> {
         let is_named = |name: &str| self.spec.databases.iter().any(|one| one == name);
         let meant = all.into_iter().filter(|one| self.spec.is_meant(&one.name));
@@ -153,7 +152,7 @@ impl Source {
         Ok(self.ask(self.invocation("pg_dump", arguments), "")?.contains("\n-- Name: "))
     }
 
-    /// Adds a hint to `error` if the server authenticates by account name and does not know the current one.
+    /// Adds a `run_as` hint to `error` if the server has rejected the current system account.
     fn with_hint(&self, error: ContributeError) -> ContributeError {
         let is_stranger = ["Peer authentication failed", "role \""].iter().any(|mark| error.0.contains(mark));
         if is_stranger && self.spec.server.run_as.is_none() {
@@ -167,7 +166,7 @@ impl Source {
     fn moment(&self, database: &str) -> Result<Moment, ContributeError> {
         let mut session = self.session(database)?;
         session.ask("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")?;
-        // It waits while other databases are dumped.
+        // This transaction sits idle while other databases are dumped.
         session.ask("SET LOCAL idle_in_transaction_session_timeout = 0")?;
         session.ask("SET LOCAL statement_timeout = 0")?;
         let snapshot = session.ask("SELECT pg_export_snapshot()")?;
@@ -209,7 +208,7 @@ impl Source {
                 them out)"
             ))
         })?;
-        // `pg_dumpall` leaves these out. Lists are recorded as they are written, other values are not quoted.
+        // `pg_dumpall` omits `ALTER ROLE ALL` settings. Lists are stored quoted; other values need quoting.
         let for_all = "SELECT format('ALTER ROLE ALL SET %I TO %s;', name, CASE WHEN name IN ('search_path', \
              'temp_tablespaces', 'local_preload_libraries', 'session_preload_libraries') \
              THEN value ELSE quote_literal(value) END) \
@@ -281,7 +280,7 @@ impl Source {
     }
 }
 
-/// The row counts of all tables that are dumped, by the query that counts them.
+/// The row count of each dumped table, keyed by the query that counts it.
 fn counts(session: &mut Session) -> Result<BTreeMap<String, String>, ContributeError> {
     let list = session.ask(
         "SELECT coalesce(json_agg(format('%I.%I', n.nspname, c.relname) ORDER BY 1), '[]'::json)::text \
@@ -295,7 +294,7 @@ fn counts(session: &mut Session) -> Result<BTreeMap<String, String>, ContributeE
         .map_err(|error| ContributeError(format!("unexpected answer from psql: {error}")))?;
     let queries: Vec<String> =
         tables.iter().map(|table| format!("SELECT count(*) FROM ONLY {table}")).collect();
-    // Without tables, their number is compared.
+    // Also compare the table count, so that a database without tables is still verified.
     let mut counts = BTreeMap::from([(TABLES.to_owned(), session.ask(TABLES)?)]);
     for group in queries.chunks(COUNTED_AT_ONCE) {
         let answer = session
@@ -345,7 +344,7 @@ pub fn psql(server: &Server, database: &str) -> Invocation {
     with_secrets(server, server.invocation("psql", arguments))
 }
 
-/// `database` as a connection string: a plain name with `=` in it would be parsed as one.
+/// Wraps `database` in a connection string, because a bare name containing `=` would be misparsed.
 pub fn conninfo(database: &str) -> String {
     format!("dbname='{}'", database.replace('\\', "\\\\").replace('\'', "\\'"))
 }

@@ -9,9 +9,9 @@ use std::io::{self, Read};
 
 /// Bytes at the end of the file: 0xFF and the checksum.
 const END_BYTES: usize = 9;
-/// Length of the mark that may follow.
+/// Length of the optional end-of-stream marker.
 const MARK_BYTES: usize = 40;
-/// Length of the beginning that is searched for metadata.
+/// Bytes at the start of the file that are searched for metadata.
 const HEAD_BYTES: usize = 4096;
 /// The polynomial that Redis uses (Jones), reflected.
 const POLYNOMIAL: u64 = 0x95ac_9329_ac4b_c9b5;
@@ -41,14 +41,14 @@ fn crc64(mut crc: u64, bytes: &[u8]) -> u64 {
     crc
 }
 
-/// A reader of the format that fails at the end unless the stream is complete.
+/// A pass-through reader that fails at the end unless the RDB stream is complete.
 #[derive(Debug)]
 pub struct Rdb<R> {
     input: R,
     head: Vec<u8>,
     /// Checksum of the bytes returned so far.
     crc: u64,
-    /// Bytes that were read but not returned yet: always enough to contain the end.
+    /// Bytes read but not yet returned. Enough are held back to cover the checksum and end marker.
     held: Vec<u8>,
     /// Number of bytes in `held` that can be returned.
     free: usize,
@@ -112,7 +112,7 @@ impl<R: Read> Read for Rdb<R> {
     }
 }
 
-/// The fields of metadata at the beginning.
+/// Parses the metadata fields at the start of the file.
 fn fields(head: &[u8]) -> Vec<(String, String)> {
     let mut found = Vec::new();
     let mut rest = head.get(9..).unwrap_or_default();

@@ -24,7 +24,7 @@ pub const FILE: &str = "dump.rdb";
 pub const CLIENTS: &[&str] = &["redis-cli", "valkey-cli"];
 /// Default time limit for BGSAVE.
 const SAVE_LIMIT: Duration = Duration::from_secs(3600);
-/// Interval between two checks whether the server has saved.
+/// How often to check whether BGSAVE has finished.
 const SAVE_POLL: Duration = Duration::from_millis(100);
 
 impl Source {
@@ -46,16 +46,17 @@ impl Source {
         value.ok_or_else(|| ContributeError(format!("the server does not report its setting {name}")))
     }
 
-    /// The file that the server writes and reads.
+    /// The path of the server's RDB file.
     fn file_of_server(&self, client: &str) -> Result<PathBuf, ContributeError> {
         Ok(Path::new(&self.setting(client, "dir")?).join(self.setting(client, "dbfilename")?))
     }
 
-    /// The server's append-only file below its directory, if it keeps one. It then reads nothing else.
+    /// The append-only file, if enabled, relative to the data directory. The server then ignores its RDB
+    /// file.
     fn append_only_file(&self, client: &str) -> Option<String> {
         let setting = |name| self.setting(client, name).ok();
         let file = setting("appendonly").filter(|it| it == "yes").and_then(|_| setting("appendfilename"))?;
-        // Before version 7 it is one file, without a directory of its own.
+        // Before Redis 7, the append-only file has no directory of its own.
         Some(setting("appenddirname").map_or_else(|| file.clone(), |dir| format!("{dir}/{file}")))
     }
 
@@ -66,7 +67,7 @@ impl Source {
         let before = last()?;
         let limit = self.spec.time_limit.unwrap_or(SAVE_LIMIT);
         let begun = Instant::now();
-        // LASTSAVE counts seconds: a new save in the same second as the last one would not be visible.
+        // LASTSAVE has one-second resolution, so wait until a new save can be told from the previous one.
         while begun.elapsed() < Duration::from_millis(1100) {
             pause(sink)?;
         }
@@ -121,7 +122,7 @@ impl Source {
         into.version = Some(version);
         let keyspace = self.query(client, &["INFO", "keyspace"])?;
         into.details.insert("keys_about".into(), keys(&keyspace).to_string());
-        // The default place for restoring; left out if the user may not query it.
+        // Record the default restore path, unless the user is not allowed to query it.
         if let Ok(path) = self.file_of_server(client) {
             into.details.insert("path".into(), path.to_string_lossy().into_owned());
         }
@@ -129,7 +130,7 @@ impl Source {
         if self.spec.bgsave {
             let path = self.save(client, sink)?;
             let shown = path.display().to_string();
-            // The server replaces its file by renaming, so an open one stays unchanged.
+            // The server replaces its file by renaming, so the file we open cannot change.
             let input = File::open(&path).map_err(fault(&shown))?;
             self.take(into, sink, input)?;
         } else {
@@ -172,7 +173,7 @@ pub fn invocation(server: &Server, client: &str, words: &[&str]) -> Invocation {
     }
 }
 
-/// One line of the output of INFO.
+/// The value of the field `name` in the output of INFO.
 fn info(text: &str, name: &str) -> Option<String> {
     text.lines()
         .find_map(|line| line.strip_prefix(name)?.strip_prefix(':').map(|value| value.trim().to_owned()))

@@ -1,9 +1,9 @@
 //! Turns an attachment into the actions that load it, for `lifeboat database restore` and for plans.
 //!
 //! Dumps are streamed from the snapshot to the programs' standard input. If the destination already exists,
-//! the load fails before anything is changed, unless it may be replaced. Files and databases are first
-//! created under another name, compared with the facts recorded in the dump, and renamed when they are
-//! complete: a failure or an interruption before that leaves the old data unchanged.
+//! the load fails before changing anything, unless replacing is allowed. Files and databases are created
+//! under a temporary name, checked against the results recorded with the dump, and then renamed. A failure or
+//! interruption before the rename leaves the old data unchanged.
 
 mod files;
 mod mysql;
@@ -37,15 +37,15 @@ pub struct Target {
     pub path: Option<String>,
     /// The directory of the programs, if they are not in `PATH`.
     pub bin_dir: Option<String>,
-    /// The program that reads a `command` back, with its arguments.
+    /// The program that loads a `command` dump, with its arguments.
     pub program: Vec<String>,
     /// Only these databases; all if empty.
     pub databases: Vec<String>,
     pub replace: bool,
-    /// True if an interrupted run may already have put the databases into place. Existing ones are then
-    /// compared and kept.
+    /// True if an interrupted run may already have moved the databases into place. Existing databases are
+    /// then compared with the dump and kept.
     pub resumes: bool,
-    /// The short id of the snapshot, by which an attempt finds what an earlier one has loaded.
+    /// The snapshot's short id, which lets a retry find the data loaded by an earlier attempt.
     pub snapshot: String,
     /// True if the server was started for this run, so that the addresses in the attachment do not apply.
     pub is_ours: bool,
@@ -95,8 +95,8 @@ impl Target {
         if target.is_ours {
             return target;
         }
-        // The address is either taken completely from the target or from the attachment: the port of one
-        // host has no meaning on another.
+        // Take the whole address from either the target or the attachment: one host's port means nothing on
+        // another host.
         if target.host.is_none() && target.socket.is_none() && target.port.is_none() {
             (target.host, target.socket, target.port) =
                 (recorded("host"), recorded("socket"), recorded("port"));
@@ -110,7 +110,7 @@ impl Target {
         target
     }
 
-    /// `program` with `words`, with the target's account and paths.
+    /// Builds a command that runs `program` with the target's account and paths.
     fn command<'w>(&self, program: &str, words: impl IntoIterator<Item = &'w str>) -> CommandLine {
         let program = match &self.bin_dir {
             Some(dir) => format!("{}/{program}", dir.trim_end_matches('/')),
@@ -174,8 +174,7 @@ impl Restore<'_> {
     fn action(&self, id: &str, title: String, needs: &[&str], commands: Vec<CommandLine>) -> Action {
         let name = &self.attachment.name;
         Action {
-            // Without replacing, the remains of an interrupted load would be in the way, unless it used
-            // another name.
+            // A partial load would block a retry, unless it may be replaced or used a temporary name.
             repeatable: self.target.replace || is_staged(self.engine),
             rows: id.strip_prefix("verify:").and_then(|name| self.expectations(name)).map(Database::rows),
             needs: needs.iter().map(|need| format!("database:{name}:{need}")).collect(),
@@ -215,13 +214,13 @@ fn is_staged(engine: Engine) -> bool {
 /// The names of a database during its restore.
 struct Stages {
     name: String,
-    /// The prefix of the others.
+    /// The common prefix of the temporary names below.
     prefix: String,
-    /// The name while it is being loaded.
+    /// The name while the database is being loaded.
     loading: String,
-    /// The name once it is completely loaded.
+    /// The name once the load is complete.
     loaded: String,
-    /// The name under which the replaced data are kept for the time being.
+    /// The name under which the replaced data is temporarily kept.
     old: String,
 }
 

@@ -56,19 +56,19 @@ impl Engine {
 /// A database or server to dump.
 #[derive(Clone, Debug)]
 pub struct DatabaseSpec {
-    /// Its name: a directory below `/.lifeboat/databases`.
+    /// The dump's name, used as its directory below `/.lifeboat/databases`.
     pub name: String,
     pub engine: Engine,
     /// The effect of a failure on the backup.
     pub necessity: Necessity,
     pub time_limit: Option<Duration>,
     pub server: Server,
-    /// Only these databases; if empty, all except the server's own.
+    /// The databases to dump; if empty, all except the system databases.
     pub databases: Vec<String>,
     pub exclude: Vec<String>,
     /// Also dump users, roles and similar.
     pub globals: bool,
-    /// Record row counts and checksums, to compare a restored database with them.
+    /// Record row counts and checksums for verifying a restored database.
     pub verify: bool,
     pub path: PathBuf,
     /// The directory for the temporary copy of a SQLite file.
@@ -81,7 +81,7 @@ pub struct DatabaseSpec {
     pub file: String,
 }
 
-/// The address of a server, and the programs for it.
+/// How to connect to a server and run its client programs.
 #[derive(Clone, Debug, Default)]
 pub struct Server {
     pub host: Option<String>,
@@ -96,7 +96,7 @@ pub struct Server {
     pub run_as: Option<(String, Account)>,
     /// The directory of the programs, if they are not in `PATH`.
     pub bin_dir: Option<PathBuf>,
-    /// Further arguments of the program that dumps.
+    /// Extra arguments for the dump program.
     pub options: Vec<String>,
 }
 
@@ -121,7 +121,7 @@ impl DatabaseSpec {
         }
     }
 
-    /// The attachment, with everything known before a program runs.
+    /// The attachment, with the fields that are known before the dump runs.
     pub fn attachment(&self) -> Attachment {
         let mut attachment = Attachment {
             kind: KIND_DATABASE.into(),
@@ -144,7 +144,7 @@ impl DatabaseSpec {
             attachment.details.insert("path".into(), text(&self.path));
         }
         if !self.restore.is_empty() {
-            // The configuration is text, so this cannot fail.
+            // Serialising a list of strings cannot fail.
             let words = serde_json::to_string(&self.restore).unwrap_or_default();
             attachment.details.insert("restore".into(), words);
         }
@@ -161,15 +161,15 @@ impl DatabaseSpec {
     }
 }
 
-/// True for the temporary names of databases during a `restore`. The remains of an interrupted restore are
-/// not data of the server.
+/// True for the temporary database names used by `restore`. Leftovers of an interrupted restore should not be
+/// backed up.
 fn is_unfinished(name: &str) -> bool {
     let is_snapshot = |end: &str| end.len() == 8 && end.bytes().all(|byte| byte.is_ascii_hexdigit());
     let end = name.rsplit_once("_lifeboat_").map(|(_, end)| end);
     end.is_some_and(|end| matches!(end, "loading" | "old") || is_snapshot(end))
 }
 
-/// `name` as a file name: other characters are written as `%XX`.
+/// Converts `name` to a file name, encoding unsafe characters as `%XX`.
 pub fn file_name(name: &str) -> String {
     let mut text = String::new();
     for (index, byte) in name.bytes().enumerate() {
@@ -179,7 +179,7 @@ pub fn file_name(name: &str) -> String {
             _ => text.push(char::from(byte)),
         }
     }
-    // Bytes above 127 were added as separate characters, so a name with any of them is encoded completely.
+    // The loop above garbles bytes over 127, so non-ASCII names are percent-encoded instead.
     if name.is_ascii() { text } else { percent_encoded(name) }
 }
 

@@ -1,12 +1,12 @@
 //! SQLite: an exact copy of the file, made by the backup interface of the `sqlite3` program.
 //!
-//! SQL text, as `.dump` writes it, is not exact: it ends a text at its first NUL byte, loses the smallest
-//! numbers, and cannot be loaded where an application's own functions or collations are missing. The copy has
-//! the same pages as the file, so it deduplicates well, and keeps row ids and all settings.
+//! The SQL that `.dump` writes is not exact: it truncates strings at the first NUL byte, loses very small
+//! numbers, and cannot be loaded without the application's own functions and collations. The copy has the
+//! same pages as the file, so it deduplicates well and keeps row ids and all settings.
 //!
-//! The copy takes room for the database in a temporary directory, until it is stored. In return writers wait
-//! only while one local file is copied, not while it is compressed and sent, and do not wait at all in WAL
-//! mode. The copy is then examined, which disturbs nobody.
+//! The copy occupies space in a temporary directory until it is stored. In return, writers wait only for the
+//! local copy, not for compression and upload, and in WAL mode they do not wait at all. The integrity check
+//! runs on the copy, so it blocks nobody.
 
 use std::collections::BTreeMap;
 use std::ffi::OsString;
@@ -28,14 +28,13 @@ use crate::text::format;
 pub const COPY: &str = "copy";
 /// Finds all damage that SQLite can recognise.
 const EXAMINE: &str = "PRAGMA integrity_check";
-/// Separates the findings from the copy.
+/// Separates the integrity check's results from the database copy in the script's output.
 const MARK: &str = "--lifeboat-copy-follows--";
 
-/// Copies the database `$2` with the program `$1` below the directory `$3`, runs the query `$4` on the copy,
-/// and prints what that finds, a mark, and the copy. Whatever a killed run has left is removed.
+/// Uses the program `$1` to copy the database `$2` into the directory `$3`, and runs the query `$4` on the
+/// copy. Prints the query's results, a marker, and then the copy. Also removes the leftovers of killed runs.
 ///
-/// One read transaction lasts from the first page to the last; without it the copying would begin again
-/// whenever somebody writes.
+/// A single read transaction covers the whole copy; otherwise every write would restart it.
 const SCRIPT: &str = r#"
 set -e
 sqlite=$1 uri=$2 above=$3 query=$4 mark=$5
@@ -94,7 +93,7 @@ impl Source {
         loop {
             match dialogue.line().map_err(fault(&shown))? {
                 line if line == MARK => break,
-                // Newer programs show where in the query an error is.
+                // Skip the indented lines with which newer versions point to an error in the query.
                 line if line.starts_with(' ') => {}
                 line => findings.push(line),
             }
@@ -117,7 +116,7 @@ impl Source {
         manifest.put(sink)
     }
 
-    /// Fails if the temporary directory is too small, before it is filled up.
+    /// Fails early if the temporary directory has no space for the copy.
     fn expect_room(&self, bytes: u64) -> Result<(), ContributeError> {
         let above = &self.spec.scratch;
         let room = free(above).map_err(|error| ContributeError(format!("{error}: {}", error.source)))?.bytes;
@@ -133,8 +132,8 @@ impl Source {
     }
 }
 
-/// True for findings that are no damage: values that break a rule of their table, and what only the
-/// application's own functions could examine.
+/// True for findings that do not indicate corruption: constraint violations, and checks that need the
+/// application's own functions or collations.
 fn is_about_contents(finding: &str) -> bool {
     let is_of_application = ["no such collation sequence", "unknown function", "no such function"];
     finding.starts_with("CHECK constraint failed")
@@ -144,8 +143,8 @@ fn is_about_contents(finding: &str) -> bool {
         || is_of_application.iter().any(|mark| finding.contains(mark))
 }
 
-/// `path` as a URI that never creates a file. `-readonly` would not work: an idle database in WAL mode could
-/// not be read, because its log would have to be created, and neither could one whose last writer crashed.
+/// Converts `path` to a URI that never creates the file. `-readonly` is not used, because it cannot read an
+/// idle WAL database (the log would have to be created) or a database whose last writer crashed.
 fn uri(path: &Path) -> OsString {
     let mut uri = String::from("file:");
     for byte in path.as_os_str().as_bytes() {

@@ -7,8 +7,8 @@
 //! does not synchronise its files, because the data is only examined and thrown away. It runs until the
 //! session ends; the next session starts it again on the same data.
 //!
-//! The data directory is mounted a second time at a path that the server's account can reach, because the
-//! directories above the root may be closed to it.
+//! The data directory is bind-mounted at a path that the server's account can reach, because that account may
+//! have no access to the root's parent directories.
 
 use crate::system::action::{Action, Check, CommandLine, Operation, Stage};
 use crate::system::database::restore::Target;
@@ -16,10 +16,10 @@ use crate::system::database::spec::Engine;
 
 /// The directory for the servers of a run, below the root.
 const DATA: &str = ".lifeboat-databases";
-/// The directory for their sockets, in the sandbox's own `/run`.
+/// The directory for the servers' sockets, in the sandbox's own `/run`.
 const SOCKETS: &str = "/run/lifeboat";
 
-/// Prepares a server of any kind: directories, an account, and data where that account can reach it.
+/// Common setup for all engines: creates the directories, and mounts the data where the server can reach it.
 const PREPARE: &str = r#"
 set -eu
 umask 022
@@ -35,12 +35,12 @@ chown -- "$account:$group" "$dir" "$log"
 clear() { find "$data" -mindepth 1 -delete; }
 "#;
 
-/// Fails with the end of the server's log.
+/// Defines `give_up`, which prints the end of the server's log and fails.
 const GIVE_UP: &str = r#"
 give_up() { echo "the server does not start:" >&2; tail -n 20 -- "$log" >&2 || :; exit 1; }
 "#;
 
-/// Creates a cluster, which is marked when complete; an incomplete one is created again.
+/// Creates a cluster and marks it as complete. An incomplete cluster is recreated.
 const POSTGRES_NEW: &str = r#"
 if [ ! -e "$base/made" ]; then
   clear
@@ -58,7 +58,7 @@ chmod 0700 -- "$data"
 rm -f -- "$data/postmaster.pid" "$data/standby.signal"
 "#;
 
-/// Uses its own settings: those of the lost machine refer to files and libraries there.
+/// Starts PostgreSQL with fresh settings: the originals refer to the lost machine's files and libraries.
 const POSTGRES_START: &str = r#"
 printf '%s\n' 'local all all trust' 'host all all 127.0.0.1/32 trust' > "$dir/hba"
 : > "$dir/ident"
@@ -86,8 +86,8 @@ until as pg_isready -q -h "$dir" -p "$port"; do
 done
 "#;
 
-/// Starts the kind of server that the dump comes from, if it is installed: MySQL and MariaDB cannot read all
-/// of each other's dumps. MariaDB's programs may have MySQL's names too.
+/// Starts the kind of server that produced the dump, if installed, because MySQL and MariaDB dumps are not
+/// fully compatible. A program with a MySQL name may in fact be MariaDB.
 const MYSQL: &str = r#"
 chown -- "$account:$group" "$data"
 server=mariadbd client=mariadb
@@ -120,15 +120,15 @@ done
 /// A server that a run starts for itself.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Throwaway {
-    /// The name of the dump that is loaded into it.
+    /// The name of the dump that is loaded into this server.
     pub name: String,
     pub engine: Engine,
     pub root: String,
-    /// The account that it runs as, never root.
+    /// The account that the server runs as; never root.
     pub account: String,
-    /// The directory of its programs, if they are not in `PATH`.
+    /// The directory of the server's programs, if they are not in `PATH`.
     pub bin_dir: Option<String>,
-    /// Its port on the loopback interface.
+    /// The port on the loopback interface.
     pub port: u16,
 }
 
@@ -178,8 +178,8 @@ impl Throwaway {
         }
     }
 
-    /// Inserts the action that starts the server into `loading`, the actions that load a dump: at the
-    /// beginning, or after the files of a whole cluster, which must exist before.
+    /// Adds the action that starts the server to `loading`, the actions that load a dump. The server starts
+    /// first, except for a base backup, whose files must be unpacked beforehand.
     pub fn around(&self, loading: Vec<Action>) -> Vec<Action> {
         let mut start = self.start();
         if self.engine != Engine::PostgresBase {

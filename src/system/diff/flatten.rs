@@ -7,16 +7,16 @@ use serde_json::Value;
 use crate::system::diff::keys;
 use crate::system::model::Sensitive;
 
-/// Longest value that is shown; comparisons always use all of it.
+/// Maximum length of a displayed value. Comparisons always use the whole value.
 const SHOWN_MAX_CHARS: usize = 200;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Item {
-    /// An item of a list, with its main field; its other fields are below its path.
+    /// A list item as a whole. Its fields also have their own entries below its path.
     Whole(Value),
     /// A plain value, or a list of them.
     Leaf(Value),
-    /// A hash of a value that must not be shown; `None` if the value was already removed.
+    /// The hash of a sensitive value; `None` if the value was redacted.
     Hidden(Option<[u8; 32]>),
 }
 
@@ -80,7 +80,7 @@ fn add_list(path: &str, plain: &str, list: &[Value], items: &mut BTreeMap<String
         let key = keys::key(plain, value).unwrap_or_else(|| format!("#{index}"));
         let mut place = format!("{path}[{key}]");
         let mut count = 1;
-        // There may be several versions of one package, or several routes to one place.
+        // Keys can repeat: several versions of a package, or several routes to a destination.
         while items.contains_key(&place) {
             count += 1;
             place = format!("{path}[{key} #{count}]");

@@ -1,17 +1,17 @@
-//! The severity of each difference, and its meaning if the first state is restored, as a table.
+//! A rule table that gives each difference a severity and explains its effect on a restore.
 
 use crate::system::diff::keys::is_below;
 use crate::system::diff::{ChangeKind, Severity};
 
 use Severity::{Critical, Info, Major, Minor};
 
-/// A rule: applies to paths at or below the first field, and optionally to only one kind of change.
+/// A rule: the path prefix it covers, an optional kind of change, the severity and the explanation.
 type Rule = (&'static str, Option<ChangeKind>, Severity, &'static str);
 
 const ADDED: Option<ChangeKind> = Some(ChangeKind::Added);
 const REMOVED: Option<ChangeKind> = Some(ChangeKind::Removed);
 
-/// The first matching rule applies, so special rules come before general ones.
+/// The first matching rule applies, so specific rules come before general ones.
 const RULES: &[Rule] = &[
     // Storage.
     ("storage.devices.name", None, Info, "The same device, under another kernel name."),
@@ -135,7 +135,7 @@ const RULES: &[Rule] = &[
     ("files", None, Info, "A kept file or output differs; see `lifeboat cat` or `lifeboat diff`."),
 ];
 
-/// The severity and meaning of a change at a plain path.
+/// The severity and meaning of a change at `plain`, a path without bracketed keys.
 pub fn judge(
     plain: &str,
     kind: ChangeKind,

@@ -1,8 +1,8 @@
-//! The fields that identify each list's items, and those not compared; paths are like `accounts.users.shell`.
+//! Defines which fields identify list items and which are ignored, by paths like `accounts.users.shell`.
 
 use serde_json::Value;
 
-/// Lists whose items are identified by other fields than `name`.
+/// Lists whose items are identified by fields other than `name`.
 const LISTS: [(&str, &[&str]); 24] = [
     ("accounts.sub_gids", &["owner", "start"]),
     ("accounts.sub_uids", &["owner", "start"]),
@@ -45,7 +45,7 @@ const MAPS: [&str; 11] = [
     "storage.devices.content.profiles",
 ];
 
-/// Lists of names in which the order has no meaning: each name is an item.
+/// Unordered lists of names. Each name is compared as a separate item.
 const SETS: [&str; 9] = [
     "network.configuration",
     "packages.foreign_architectures",
@@ -78,7 +78,7 @@ const IGNORED: [(&str, &str); 16] = [
     ("containers.engines.containers.id", "new each time it is made"),
 ];
 
-/// Paths that only exist for a running system: not compared with a system in a directory.
+/// Paths that exist only for a running system. Skipped if either side was captured from a directory.
 const RUNNING: [&str; 28] = [
     "boot.command_line",
     "boot.efi",
@@ -147,7 +147,7 @@ pub fn is_map(plain: &str) -> bool {
     MAPS.contains(&plain) || matches!(plain, "settings.locale" | "settings.keyboard")
 }
 
-/// True if the list at `plain` contains names in any order.
+/// True if the list at `plain` is an unordered set of names.
 pub fn is_set(plain: &str) -> bool {
     SETS.contains(&plain)
 }
@@ -166,7 +166,7 @@ pub fn needs_running_system(plain: &str) -> bool {
     RUNNING.iter().any(|stem| is_below(plain, stem))
 }
 
-/// A value without parts that change by themselves: the counters and dates of iptables-save.
+/// Strips the volatile parts of a value: the counters and dates in iptables-save output.
 pub fn normal(plain: &str, value: &Value) -> Value {
     let text = match (plain, value) {
         ("network.firewall.iptables" | "network.firewall.ip6tables", Value::String(text)) => text,

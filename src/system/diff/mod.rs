@@ -26,12 +26,12 @@ pub const SCHEMA: &str = "lifeboat.system-diff/1";
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum ChangeKind {
-    /// Only the second state has it.
+    /// Present only in the second state.
     Added,
-    /// Only the first state has it.
+    /// Present only in the first state.
     Removed,
     Changed,
-    /// It could not be captured on one side.
+    /// Could not be captured on one side.
     Unknown,
 }
 
@@ -50,7 +50,7 @@ impl ChangeKind {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Severity {
-    /// It changes by itself, or is created anew anyway.
+    /// The value changes by itself, or is regenerated anyway.
     Info,
     /// The machine works, but slightly differently.
     Minor,
@@ -91,15 +91,15 @@ pub struct Change {
     pub meaning: &'static str,
 }
 
-/// All differences, with the number of each severity.
+/// All differences, with a count for each severity.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Difference {
     pub schema: &'static str,
     pub old: String,
     pub new: String,
-    /// The worst first, then by path.
+    /// Sorted by descending severity, then by path.
     pub changes: Vec<Change>,
-    /// Their number by severity; always contains all four.
+    /// The number of changes of each severity; always has all four keys.
     pub counts: BTreeMap<&'static str, usize>,
 }
 
@@ -112,7 +112,7 @@ impl Difference {
     }
 }
 
-/// Compares two states; `names` are their titles, the old one first.
+/// Compares two states. `names` holds the titles of the old and the new state.
 pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result<Difference, ModelError> {
     let is_whole = old.root == "/" && new.root == "/" || old.root.is_empty() || new.root.is_empty();
     let mut changes = Vec::new();
@@ -127,7 +127,7 @@ pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result
         let is_covered = covered.as_ref().is_some_and(|whole| path.starts_with(whole.as_str()));
         let plain = keys::plain(path);
         let is_live_only = !is_whole && keys::needs_running_system(&plain);
-        // Programs' output is already part of the document.
+        // Skip raw program output: its parsed form is already in the document.
         let is_output = path.starts_with("files[outputs/");
         if is_covered || is_output || unknown.contains(section) || is_live_only || keys::is_ignored(&plain) {
             continue;
@@ -139,7 +139,7 @@ pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result
         if matches!((before, after), (Some(Item::Whole(_)), None) | (None, Some(Item::Whole(_)))) {
             covered = Some(path.clone());
         } else if matches!(before, Some(Item::Whole(_))) {
-            // Both have it: differences inside are reported separately.
+            // The item exists on both sides, so its fields are compared separately.
             continue;
         }
         changes.push(change(path, before, after));
@@ -167,8 +167,8 @@ pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result
     Ok(found)
 }
 
-/// Reports each disk of `new` that has the partition table of a missing one, as after a rebuild. It gets the
-/// identity of that disk, so that their contents are compared.
+/// Reports each disk in `new` that has the partition table of a disk found only in `old`, as happens after a
+/// rebuild. The replacement is given the old disk's identity, so that their contents are compared.
 fn with_old_disks(old: &SystemState, mut new: SystemState, changes: &mut Vec<Change>) -> SystemState {
     let table = |device: &Device| match &device.content {
         Some(Content::PartitionTable(table)) => table.uuid.clone(),
@@ -202,7 +202,7 @@ fn section_of(path: &str) -> &str {
     path.split(['.', '[']).next().unwrap_or(path)
 }
 
-/// True if a value was removed on one side, so that the result is unknown.
+/// True if the value was redacted, and so cannot be compared.
 fn hides(item: Option<&Item>) -> bool {
     matches!(item, Some(Item::Hidden(None)))
 }

@@ -22,15 +22,15 @@ pub struct Accounts {
 pub struct User {
     pub name: String,
     pub uid: u32,
-    /// The first group's number.
+    /// The primary group's id.
     pub gid: u32,
     pub gecos: String,
     pub home: String,
     pub shell: String,
     pub password: Password,
-    /// The second field of `shadow`, exactly; none where `shadow` was not read.
+    /// The second field of `shadow`, verbatim; `None` if `shadow` was not read.
     pub password_hash: Option<Sensitive>,
-    /// The settings for the password's age, from `shadow`.
+    /// Password ageing settings from `shadow`.
     pub ageing: Ageing,
 }
 
@@ -39,16 +39,16 @@ pub struct User {
 pub enum Password {
     #[default]
     Unknown,
-    /// No password opens the account.
+    /// Password login is disabled.
     None,
     /// A password is set, but locked with `!`.
     Locked,
     Set,
-    /// The account opens without a password.
+    /// Login needs no password.
     Empty,
 }
 
-/// Days as `shadow` counts them: since 1970-01-01, or durations; `None` if the field is empty.
+/// The ageing fields of `shadow`, as days since 1970-01-01 or durations in days; `None` if empty.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Ageing {
@@ -56,7 +56,7 @@ pub struct Ageing {
     pub minimum_days: Option<i64>,
     pub maximum_days: Option<i64>,
     pub warning_days: Option<i64>,
-    /// For how many days after its expiry a password is still accepted.
+    /// Days for which an expired password is still accepted.
     pub inactive_days: Option<i64>,
     pub expires_day: Option<i64>,
 }
@@ -66,15 +66,15 @@ pub struct Ageing {
 pub struct Group {
     pub name: String,
     pub gid: u32,
-    /// Its members, in order, without users whose primary group it is.
+    /// Supplementary members, in order. Membership through a primary group is not listed.
     pub members: Vec<String>,
-    /// Users who may change it, in order.
+    /// Users who may administer the group, in order.
     pub administrators: Vec<String>,
-    /// The second field of `gshadow`, exactly; none where it was not read.
+    /// The second field of `gshadow`, verbatim; `None` if `gshadow` was not read.
     pub password_hash: Option<Sensitive>,
 }
 
-/// Ids that a user may give to user namespaces.
+/// A range of ids that a user may map into user namespaces.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SubordinateRange {

@@ -1,4 +1,4 @@
-//! How the machine starts: firmware, boot loader, kernels, initial RAM disks.
+//! How the machine boots: firmware, boot loader, kernels, initial RAM disks.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,14 +6,14 @@ use serde::{Deserialize, Serialize};
 #[serde(default)]
 pub struct Boot {
     pub firmware: Firmware,
-    /// Width of a UEFI firmware: 32 or 64.
+    /// Word size of the UEFI firmware: 32 or 64.
     pub firmware_bits: Option<u32>,
-    /// True if the firmware checks signatures; `None` if that is unknown.
+    /// True if Secure Boot is enabled; `None` if unknown.
     pub secure_boot: Option<bool>,
     /// Installed boot loaders, the active one first.
     pub loaders: Vec<Loader>,
     pub efi: Option<EfiBoot>,
-    /// The release that runs, as `uname -r` says; none for a root that is not running.
+    /// The running release, as reported by `uname -r`; `None` for an offline system.
     pub running_kernel: Option<String>,
     pub command_line: Option<String>,
     pub kernels: Vec<Kernel>,
@@ -23,7 +23,7 @@ pub struct Boot {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Firmware {
-    /// A PC's BIOS, or UEFI's compatible mode.
+    /// A PC BIOS, or UEFI in legacy compatibility mode.
     Bios,
     Uefi,
     DeviceTree,
@@ -37,29 +37,29 @@ pub enum Firmware {
 pub struct Loader {
     /// `grub`, `systemd-boot`, `extlinux`, `refind`, `zipl`, `uboot`.
     pub name: String,
-    /// GRUB's `i386-pc` or `x86_64-efi`, else `bios` or `efi`: one entry for each that is installed.
+    /// `i386-pc` or `x86_64-efi` for GRUB, otherwise `bios` or `efi`. Each platform has its own entry.
     pub platform: String,
     pub version: Option<String>,
-    /// Its configuration, such as `/boot/grub/grub.cfg`.
+    /// The configuration file, such as `/boot/grub/grub.cfg`.
     pub configuration: Option<String>,
-    /// Keys of the disks whose first sector holds it.
+    /// Keys of the disks whose first sector holds this loader.
     pub disks: Vec<String>,
     /// Where the EFI system partition is mounted, such as `/boot/efi`.
     pub efi_directory: Option<String>,
-    /// Programs of it on the EFI system partition, such as `/EFI/debian/shimx64.efi`.
+    /// The loader's programs on the EFI system partition, such as `/EFI/debian/shimx64.efi`.
     pub efi_programs: Vec<String>,
-    /// Settings of `/etc/default/grub` or `loader.conf`, by name, in order of the file.
+    /// Names and values from `/etc/default/grub` or `loader.conf`, in file order.
     pub settings: Vec<(String, String)>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct EfiBoot {
-    /// The entry that was started, such as `0001`.
+    /// The entry that was booted, such as `0001`.
     pub current: Option<String>,
-    /// The entry for the next start only.
+    /// The entry for the next boot only.
     pub next: Option<String>,
-    /// The entries that it tries, in order.
+    /// The entries that the firmware tries, in order.
     pub order: Vec<String>,
     pub timeout_seconds: Option<u32>,
     pub entries: Vec<EfiEntry>,
@@ -72,20 +72,20 @@ pub struct EfiEntry {
     pub number: String,
     pub label: String,
     pub is_active: bool,
-    /// Its target, as `efibootmgr` prints it.
+    /// The entry's target, as `efibootmgr` prints it.
     pub device_path: String,
     /// UUID (lower case) of the partition that contains the program.
     pub partition: Option<String>,
-    /// The program there, with `\` as firmware writes it.
+    /// The program's path on that partition, with the firmware's `\` separators.
     pub loader: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Kernel {
-    /// Its release, such as `6.1.0-18-amd64`.
+    /// The kernel release, such as `6.1.0-18-amd64`.
     pub release: String,
-    /// Its image, such as `/boot/vmlinuz-6.1.0-18-amd64`.
+    /// The kernel image, such as `/boot/vmlinuz-6.1.0-18-amd64`.
     pub image: Option<String>,
     pub initramfs: Option<String>,
     pub has_modules: bool,

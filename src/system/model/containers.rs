@@ -1,4 +1,4 @@
-//! Containers of docker and podman: with what they run, from which image, on which volumes.
+//! Docker and podman containers, with their commands, images and volumes.
 
 use std::collections::BTreeMap;
 
@@ -23,7 +23,7 @@ pub struct Engine {
     pub containers: Vec<Container>,
     pub images: Vec<Image>,
     pub volumes: Vec<Volume>,
-    /// Networks, sorted by name, without the engine's own.
+    /// Networks, sorted by name, excluding the engine's built-in networks.
     pub networks: Vec<ContainerNetwork>,
 }
 
@@ -32,10 +32,10 @@ pub struct Engine {
 pub struct Container {
     pub name: String,
     pub id: String,
-    /// The image as it was asked for, such as `postgres:16`.
+    /// The image name as requested, such as `postgres:16`.
     pub image: String,
     pub image_id: String,
-    /// True if it was running at the time of the capture.
+    /// True if the container was running when captured.
     pub is_running: bool,
     /// `no`, `always`, `unless-stopped`, `on-failure`.
     pub restart: String,
@@ -43,7 +43,7 @@ pub struct Container {
     pub command: Vec<String>,
     pub environment: BTreeMap<String, Sensitive>,
     pub labels: BTreeMap<String, String>,
-    /// User inside, `uid[:gid]` or a name.
+    /// The user inside the container: `uid[:gid]` or a name.
     pub user: Option<String>,
     pub host_name: Option<String>,
     pub directory: Option<String>,
@@ -72,7 +72,7 @@ pub struct ContainerMount {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Image {
-    /// `sha256:…` of its configuration.
+    /// The `sha256:…` digest of the image's configuration.
     pub id: String,
     /// Names with tags, sorted.
     pub tags: Vec<String>,
@@ -87,7 +87,7 @@ pub struct Image {
 pub struct Volume {
     pub name: String,
     pub driver: String,
-    /// The directory of its files on the host.
+    /// The host directory that holds the volume's files.
     pub path: String,
     pub options: BTreeMap<String, String>,
     pub labels: BTreeMap<String, String>,
@@ -98,9 +98,9 @@ pub struct Volume {
 pub struct ContainerNetwork {
     pub name: String,
     pub driver: String,
-    /// Its subnets, each with gateway if it has one, as `10.1.0.0/16 via 10.1.0.1`.
+    /// Subnets, each with its gateway if any, such as `10.1.0.0/16 via 10.1.0.1`.
     pub subnets: Vec<String>,
     pub options: BTreeMap<String, String>,
-    /// True if it has no connection to the outside.
+    /// True if the network has no external connectivity.
     pub is_internal: bool,
 }

@@ -5,16 +5,16 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Host {
-    /// The name in `/etc/hostname`, or the kernel's.
+    /// The name in `/etc/hostname`, or else the kernel's host name.
     pub name: String,
-    /// `/etc/machine-id`; none where it is missing or not yet set.
+    /// `/etc/machine-id`; `None` if it is missing or not yet set.
     pub machine_id: Option<String>,
     pub os: OperatingSystem,
     /// The machine's architecture as the kernel calls it, such as `x86_64`.
     pub architecture: String,
-    /// The hypervisor or container engine, as `systemd-detect-virt` has it: `none`, `kvm`, `docker`…
+    /// The hypervisor or container engine, from `systemd-detect-virt`: `none`, `kvm`, `docker`…
     pub virtualization: Option<String>,
-    /// Maker, model and serial number, as the firmware tells.
+    /// Vendor, model and serial number, as reported by the firmware.
     pub hardware: Hardware,
 }
 

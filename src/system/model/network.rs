@@ -30,22 +30,22 @@ pub struct Interface {
     pub alternative_names: Vec<String>,
     /// `ether`, `loopback`…
     pub link_type: String,
-    /// The kind of an interface without hardware: `bridge`, `bond`, `vlan`, `veth`, `wireguard`…
+    /// The kind of a virtual interface: `bridge`, `bond`, `vlan`, `veth`, `wireguard`…
     pub kind: Option<String>,
     pub mac: Option<String>,
-    /// The original address, if it was changed.
+    /// The factory MAC address, if it was overridden.
     pub permanent_mac: Option<String>,
     pub mtu: u32,
     /// `UP`, `DOWN`, `UNKNOWN` when captured.
     pub state: String,
-    /// The bridge or bond it belongs to.
+    /// The bridge or bond that this interface belongs to.
     pub master: Option<String>,
-    /// The interface below a VLAN.
+    /// The parent interface of a VLAN.
     pub link: Option<String>,
-    /// Settings of its kind, such as a VLAN's `id` or a bond's `mode`.
+    /// Kind-specific settings, such as a VLAN's `id` or a bond's `mode`.
     pub settings: BTreeMap<String, String>,
     pub driver: Option<String>,
-    /// Where hardware is plugged in, such as `0000:03:00.0`.
+    /// The hardware's bus address, such as `0000:03:00.0`.
     pub bus: Option<String>,
     pub addresses: Vec<Address>,
 }
@@ -59,7 +59,7 @@ pub struct Address {
     pub prefix: u32,
     /// `global`, `link`, `host`.
     pub scope: String,
-    /// True if it was leased or learned, and will be again.
+    /// True if the address was leased or autoconfigured, and so will be acquired again.
     pub is_dynamic: bool,
 }
 
@@ -72,7 +72,7 @@ pub struct Route {
     pub destination: String,
     pub gateway: Option<String>,
     pub interface: Option<String>,
-    /// The smallest one takes precedence.
+    /// The route with the lowest metric takes precedence.
     pub metric: Option<u32>,
     pub table: String,
     /// The origin of the route: `kernel`, `dhcp`, `static`, `boot`, `ra`…
@@ -86,7 +86,7 @@ pub struct Route {
     pub next_hops: Vec<(Option<String>, Option<String>, u32)>,
 }
 
-/// A rule that chooses a table.
+/// A policy rule that selects a routing table.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Rule {
@@ -94,21 +94,21 @@ pub struct Rule {
     pub family: String,
     /// Lower values are checked first.
     pub priority: u32,
-    /// Its conditions and action, by `ip rule`'s names: `src`, `dst`, `fwmark`, `iif`, `table`…
+    /// Conditions and action, as `ip rule` names them: `src`, `dst`, `fwmark`, `iif`, `table`…
     pub fields: BTreeMap<String, String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Dns {
-    /// The writer of `/etc/resolv.conf`: `systemd-resolved`, `networkmanager`, `resolvconf`, or `static`.
+    /// The manager of `/etc/resolv.conf`: `systemd-resolved`, `networkmanager`, `resolvconf`, or `static`.
     pub manager: Option<String>,
     /// The target of `/etc/resolv.conf`, if it is a link.
     pub link: Option<String>,
     pub servers: Vec<String>,
     pub search: Vec<String>,
     pub options: Vec<String>,
-    /// The line `hosts` of `/etc/nsswitch.conf`, in order.
+    /// The sources on the `hosts` line of `/etc/nsswitch.conf`, in order.
     pub sources: Vec<String>,
 }
 
@@ -122,14 +122,14 @@ pub struct HostsEntry {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Firewall {
-    /// The programs that manage it: `ufw`, `firewalld`, `nftables`, `iptables-persistent`; sorted.
+    /// Firewall managers, sorted: `ufw`, `firewalld`, `nftables`, `iptables-persistent`.
     pub managers: Vec<String>,
     /// nftables' rules as `nft list ruleset` prints them, which `nft -f` can read.
     pub nft: Option<String>,
     /// Chains and rules of nftables, one per line, without counters and handles, for comparisons.
     pub rules: Vec<String>,
-    /// The output of `iptables-save` if the old tables are in use; `iptables-restore` can read it.
+    /// The output of `iptables-save` if legacy iptables is in use; `iptables-restore` can read it.
     pub iptables: Option<String>,
-    /// `ip6tables-save`, likewise.
+    /// Like `iptables`, but from `ip6tables-save`.
     pub ip6tables: Option<String>,
 }

@@ -1,4 +1,4 @@
-//! Installed software, and its repositories.
+//! Installed packages and their repositories.
 
 use std::collections::BTreeMap;
 
@@ -10,9 +10,9 @@ pub struct Packages {
     pub manager: PackageManager,
     /// The installed front end: `apt`, `dnf`, `yum`, `zypper`, `pacman`.
     pub front_end: Option<String>,
-    /// The database's own architecture, such as `amd64` or `x86_64`.
+    /// The native package architecture, such as `amd64` or `x86_64`.
     pub architecture: Option<String>,
-    /// Further architectures (`dpkg --add-architecture`).
+    /// Additional architectures (`dpkg --add-architecture`).
     pub foreign_architectures: Vec<String>,
     /// Installed packages, sorted by name, architecture and version.
     pub installed: Vec<Package>,
@@ -20,7 +20,7 @@ pub struct Packages {
     pub module_streams: Vec<String>,
     /// The repositories, in the order of the files.
     pub repositories: Vec<Repository>,
-    /// Trusted keys for signatures, sorted by path.
+    /// Trusted signing keys, sorted by path.
     pub keys: Vec<RepositoryKey>,
 }
 
@@ -41,16 +41,16 @@ pub enum PackageManager {
 #[serde(default)]
 pub struct Package {
     pub name: String,
-    /// Its version in full, with epoch and release: `1:2.3-4`, `2.38-14.fc39`.
+    /// The full version, with epoch and release: `1:2.3-4`, `2.38-14.fc39`.
     pub version: String,
     /// `amd64`, `x86_64`, `all`, `noarch`.
     pub architecture: String,
     pub status: PackageStatus,
-    /// True if it is kept at its version (`apt-mark hold`, `versionlock`).
+    /// True if the package is held at this version (`apt-mark hold`, `versionlock`).
     pub is_held: bool,
-    /// True if the user requested it, false if it was installed as a dependency; `None` if that is unknown.
+    /// True if installed manually, false if installed as a dependency; `None` if unknown.
     pub is_manual: Option<bool>,
-    /// The repository it came from, if that is recorded.
+    /// Where the package came from, if recorded.
     pub origin: Option<String>,
 }
 
@@ -71,15 +71,15 @@ pub struct Repository {
     pub file: String,
     /// `deb`, `deb-src`, `rpm`, `pacman`.
     pub kind: String,
-    /// Its id, such as `fedora`; for apt a combination of kind, address and suite.
+    /// An id such as `fedora`; for apt, a combination of kind, URL and suite.
     pub id: String,
     pub name: Option<String>,
     pub is_enabled: bool,
-    /// Base addresses, mirror lists and metalinks, without user and password.
+    /// Base URLs, mirror lists and metalinks, without credentials.
     pub urls: Vec<String>,
     pub suites: Vec<String>,
     pub components: Vec<String>,
-    /// Keys it must be signed with: paths, addresses or fingerprints.
+    /// The repository's signing keys, as paths, URLs or fingerprints.
     pub signed_by: Vec<String>,
     /// True if signatures of packages or lists are checked.
     pub is_verified: bool,
@@ -90,10 +90,10 @@ pub struct Repository {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct RepositoryKey {
-    /// Its file; for one in rpm's own database, `rpm` with the package's name.
+    /// The key file's path, or `rpm` and the package name for a key in rpm's database.
     pub path: String,
     /// BLAKE3 of the file, in hexadecimal.
     pub hash: String,
-    /// The path of its copy below the state's directory.
+    /// The path of the kept copy, relative to the captured state's directory.
     pub file: Option<String>,
 }

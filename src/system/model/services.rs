@@ -5,13 +5,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Services {
-    /// `systemd`, `sysvinit` or `openrc`; none where it is not known.
+    /// `systemd`, `sysvinit` or `openrc`; `None` if unknown.
     pub manager: Option<String>,
     pub default_target: Option<String>,
     pub units: Vec<Unit>,
     /// Timers that are loaded, sorted by name.
     pub timers: Vec<Timer>,
-    /// Unit files and drop-ins below `/etc/systemd`, sorted: those created on this machine.
+    /// Locally created unit files and drop-ins below `/etc/systemd`, sorted.
     pub local_files: Vec<String>,
     /// Units that had failed at the time of the capture, sorted.
     pub failed: Vec<String>,
@@ -20,13 +20,13 @@ pub struct Services {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Unit {
-    /// Its name with its type, such as `ssh.service`.
+    /// The unit name with its type suffix, such as `ssh.service`.
     pub name: String,
     /// `enabled`, `disabled`, `masked`, `static`, `alias`, `indirect`, `generated`, `enabled-runtime`…
     pub state: String,
     /// The distribution's preset: `enabled`, `disabled`.
     pub preset: Option<String>,
-    /// True if it was active at the time of the capture; `None` if the system was not running.
+    /// True if the unit was active when captured; `None` if the system was not running.
     pub is_active: Option<bool>,
 }
 
@@ -41,7 +41,7 @@ pub struct Timer {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Schedules {
-    /// All tables, sorted by path.
+    /// All crontabs, sorted by path.
     pub crontabs: Vec<Crontab>,
     /// Scripts below `/etc/cron.hourly` and similar directories, sorted.
     pub scripts: Vec<String>,
@@ -51,7 +51,7 @@ pub struct Schedules {
 #[serde(default)]
 pub struct Crontab {
     pub path: String,
-    /// The user, for a crontab of one user.
+    /// The owner of a per-user crontab.
     pub user: Option<String>,
     pub variables: Vec<(String, String)>,
     pub entries: Vec<CronEntry>,

@@ -29,18 +29,18 @@ pub struct Settings {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Sysctl {
-    /// With dots, such as `net.ipv4.ip_forward`; may hold globs.
+    /// The dotted name, such as `net.ipv4.ip_forward`; may contain globs.
     pub key: String,
     pub value: String,
     pub file: String,
-    /// The kernel's value when captured; none for a root that is not running.
+    /// The kernel's value when captured; `None` for an offline system.
     pub running: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Modules {
-    /// Loaded when captured, sorted.
+    /// Modules that were loaded at capture time, sorted.
     pub loaded: Vec<String>,
     /// Loaded at boot by `/etc/modules` and `modules-load.d`, in order.
     pub at_boot: Vec<String>,
@@ -53,12 +53,12 @@ pub struct Modules {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct SeLinux {
-    /// Mode when captured: `enforcing`, `permissive`, `disabled`; none for a root that is not running.
+    /// Mode when captured: `enforcing`, `permissive`, `disabled`; `None` for an offline system.
     pub running: Option<String>,
     /// Mode in `/etc/selinux/config`.
     pub configured: Option<String>,
     /// Policy, such as `targeted`.
     pub policy: Option<String>,
-    /// True if `/.autorelabel` requests new labels at the next boot.
+    /// True if `/.autorelabel` requests relabelling at the next boot.
     pub relabels_at_boot: bool,
 }

@@ -33,14 +33,14 @@ pub struct Storage {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Device {
-    /// Its stable name: `disk:wwn-0x5000…`, `disk:serial-…`, `disk:name-vda` (if it has no identity),
-    /// `part:UUID`, `md:UUID`, `luks:UUID`, `lv:GROUP/VOLUME`, `loop:FILE`.
+    /// The device's stable name: `disk:wwn-0x5000…`, `disk:serial-…`, `disk:name-vda` (if it has no
+    /// identity), `part:UUID`, `md:UUID`, `luks:UUID`, `lv:GROUP/VOLUME`, `loop:FILE`.
     pub key: String,
-    /// Its name when captured, such as `/dev/sda1` or `/dev/mapper/vg-root`.
+    /// The device node when captured, such as `/dev/sda1` or `/dev/mapper/vg-root`.
     pub name: String,
     pub size_bytes: u64,
     pub kind: DeviceKind,
-    /// Keys of the devices it is made of; empty for a disk.
+    /// Keys of the underlying devices; empty for a disk.
     pub parents: Vec<String>,
     pub content: Option<Content>,
     pub is_read_only: bool,
@@ -50,21 +50,21 @@ pub struct Device {
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub enum DeviceKind {
     Disk(Disk),
-    /// A part of its parent's partition table.
+    /// A partition of the parent device.
     Partition(Partition),
-    /// An md array over its parents.
+    /// An md array. Its members are its parents.
     Raid(Raid),
     /// An opened LUKS (or other dm-crypt) container over its parent.
     Opened(Opened),
-    /// A logical volume of a volume group, whose physical volumes are its parents.
+    /// A logical volume. Its parents are the physical volumes of its group.
     Volume(LogicalVolume),
     Loop(Loop),
-    /// Several paths to one disk (its parents), under one name.
+    /// A multipath device. Its parents are the individual paths to one disk.
     Multipath {
-        /// Its name below `/dev/mapper`.
+        /// The name below `/dev/mapper`.
         name: String,
     },
-    /// Anything else, by the name `lsblk` has for it; not rebuilt.
+    /// Any other device type, as `lsblk` names it; not rebuilt.
     Other {
         name: String,
     },
@@ -83,9 +83,9 @@ pub struct Disk {
     pub model: Option<String>,
     /// Names below `/dev/disk/by-id`, sorted.
     pub by_id: Vec<String>,
-    /// Names below `/dev/disk/by-path`, sorted: where it is plugged in.
+    /// Names below `/dev/disk/by-path`, sorted. They identify the disk's port.
     pub by_path: Vec<String>,
-    /// How it is connected: `nvme`, `sata`, `usb`, `virtio`…
+    /// How the disk is connected: `nvme`, `sata`, `usb`, `virtio`…
     pub transport: Option<String>,
     pub is_rotational: bool,
     pub is_removable: bool,
@@ -93,7 +93,7 @@ pub struct Disk {
     pub logical_sector_bytes: u32,
     /// The smallest unit that is written.
     pub physical_sector_bytes: u32,
-    /// True if its first sector contains GRUB's first stage.
+    /// True if the first sector contains GRUB's first stage.
     pub has_grub: bool,
 }
 
@@ -101,14 +101,14 @@ pub struct Disk {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Partition {
-    /// Counted from 1; logical ones from 5.
+    /// Starts at 1; logical partitions start at 5.
     pub number: u32,
     pub start_bytes: u64,
-    /// Its type as the table has it: a GUID in capitals, or hexadecimal such as `83`.
+    /// The type code in the table: an upper-case GUID, or a hexadecimal number such as `83`.
     pub partition_type: String,
-    /// Its UUID (`PARTUUID`), in lower case; `None` if the table has none.
+    /// The `PARTUUID`, in lower case; `None` if the table has none.
     pub uuid: Option<String>,
-    /// Its name (`PARTLABEL`).
+    /// The `PARTLABEL`.
     pub name: Option<String>,
     /// Attributes as `sfdisk` spells them, such as `RequiredPartition` or `GUID:63`.
     pub attributes: Vec<String>,
@@ -121,25 +121,25 @@ pub struct Partition {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Raid {
-    /// Its UUID as `mdadm` spells it (`xxxxxxxx:xxxxxxxx:…`).
+    /// The UUID in `mdadm`'s format (`xxxxxxxx:xxxxxxxx:…`).
     pub uuid: String,
-    /// Its name, such as `host:0`.
+    /// The array name, such as `host:0`.
     pub name: Option<String>,
     /// `raid1`, `raid5`, `linear`…; `container` for IMSM and DDF.
     pub level: String,
-    /// Version of its metadata: `1.2`, `0.90`, `imsm`…
+    /// The metadata version: `1.2`, `0.90`, `imsm`…
     pub metadata: String,
     pub devices: u32,
     pub spares: u32,
-    /// Stripe size of one member; 0 where the level has none.
+    /// The chunk size per member; 0 for RAID levels without striping.
     pub chunk_bytes: u64,
     /// `left-symmetric`, `near=2`…
     pub layout: Option<String>,
-    /// Where its write-intent bitmap is: `internal`, a path, or none.
+    /// The location of the write-intent bitmap, if any: `internal` or a path.
     pub bitmap: Option<String>,
     /// `clean`, `active`, `degraded`… when captured.
     pub state: Option<String>,
-    /// Its members by role, in order.
+    /// The members, sorted by role.
     pub members: Vec<RaidMember>,
 }
 
@@ -147,7 +147,7 @@ pub struct Raid {
 #[serde(default)]
 pub struct RaidMember {
     pub device: String,
-    /// Its position in the array; `None` for a spare.
+    /// The member's position in the array; `None` for a spare.
     pub role: Option<u32>,
     /// `sync`, `spare`, `faulty`…
     pub state: String,
@@ -157,9 +157,9 @@ pub struct RaidMember {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Opened {
-    /// Its name below `/dev/mapper`.
+    /// The name below `/dev/mapper`.
     pub name: String,
-    /// The UUID in the LUKS header below; none for plain dm-crypt.
+    /// The UUID in the parent's LUKS header; `None` for plain dm-crypt.
     pub uuid: Option<String>,
 }
 
@@ -168,7 +168,7 @@ pub struct Opened {
 pub struct LogicalVolume {
     pub group: String,
     pub name: String,
-    /// Its UUID as LVM spells it.
+    /// The UUID in LVM's format.
     pub uuid: String,
     /// `linear`, `striped`, `raid1`, `thin`, `thin-pool`, `cache`…
     pub segment_type: String,
@@ -176,9 +176,9 @@ pub struct LogicalVolume {
     pub attributes: String,
     pub pool: Option<String>,
     pub origin: Option<String>,
-    /// Stripes of a striped volume, images of a mirror.
+    /// The number of stripes, or of images for a mirror.
     pub stripes: u32,
-    /// Size of a stripe; 0 without.
+    /// The stripe size; 0 if the volume is not striped.
     pub stripe_bytes: u64,
     pub tags: Vec<String>,
 }
@@ -187,7 +187,7 @@ pub struct LogicalVolume {
 #[serde(default)]
 pub struct Loop {
     pub file: String,
-    /// Where in the file it begins.
+    /// The device's offset in the backing file.
     pub offset_bytes: u64,
 }
 
@@ -201,7 +201,7 @@ impl Storage {
         self.devices.iter().filter(move |device| device.parents.iter().any(|parent| parent == key))
     }
 
-    /// The keys of the disks (and loop devices) below the device of that key, in order.
+    /// The keys of the disks (and loop devices) that underlie the device `key`, in order.
     pub fn disks_below(&self, key: &str) -> Vec<String> {
         let mut open = vec![key.to_owned()];
         let mut seen: Vec<String> = Vec::new();

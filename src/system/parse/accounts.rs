@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::system::model::Sensitive;
 use crate::system::model::accounts::{Ageing, Group, Password, SubordinateRange, User};
 
-/// Reads `passwd` with `shadow`, if that could be read.
+/// Parses `passwd`, merging in `shadow` if available.
 pub fn parse_users(passwd: &str, shadow: Option<&str>) -> Vec<User> {
     let shadow = by_name(shadow);
     let user = |line: &str| {
@@ -34,7 +34,7 @@ pub fn parse_users(passwd: &str, shadow: Option<&str>) -> Vec<User> {
     passwd.lines().filter_map(user).collect()
 }
 
-/// Lines by their first field; for duplicates, the first line counts.
+/// Indexes lines by their first field. If a name repeats, the first line wins.
 fn by_name(file: Option<&str>) -> BTreeMap<&str, &str> {
     let mut lines = BTreeMap::new();
     for line in file.unwrap_or("").lines() {
@@ -65,13 +65,13 @@ fn password_state(hash: &str) -> Password {
     match hash {
         "" => Password::Empty,
         _ if hash.starts_with('!') && hash.trim_start_matches('!').len() > 1 => Password::Locked,
-        // `*`, `!`, `!!` and other texts that are not hashes.
+        // A crypt hash starts with `$` or has 13 characters, unlike markers such as `*`, `!` and `!!`.
         _ if hash.starts_with('$') || hash.len() == 13 => Password::Set,
         _ => Password::None,
     }
 }
 
-/// Reads `group` with `gshadow`, if that could be read.
+/// Parses `group`, merging in `gshadow` if available.
 pub fn parse_groups(group: &str, gshadow: Option<&str>) -> Vec<Group> {
     let gshadow = by_name(gshadow);
     let list = |field: &str| -> Vec<String> {

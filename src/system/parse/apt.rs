@@ -8,7 +8,7 @@ pub fn parse_list(file: &str, path: &str) -> Vec<Repository> {
     let mut found = Vec::new();
     for line in text::lines(file, "") {
         let (line, is_enabled) = match line.strip_prefix('#') {
-            // A repository that was commented out is disabled; other comments are text.
+            // A commented-out repository is recorded as disabled; other comments are skipped.
             Some(rest) => (rest.trim_start_matches(['#', ' ']), false),
             None => (line, true),
         };
@@ -93,7 +93,7 @@ pub fn parse_sources(file: &str, path: &str) -> Vec<Repository> {
     found
 }
 
-/// The fields of a stanza, with names in lower case; lines starting with a space continue the last one.
+/// The fields of a stanza, with lower-case names. An indented line continues the previous field.
 fn fields(stanza: &str) -> Vec<(String, String)> {
     let mut fields: Vec<(String, String)> = Vec::new();
     for line in stanza.lines() {
@@ -113,7 +113,7 @@ fn fields(stanza: &str) -> Vec<(String, String)> {
 
 fn set(repository: &mut Repository, key: &str, value: &str) {
     match key {
-        // The stanza may contain the key itself: then this file is its place.
+        // For an inline key, record the sources file itself as the key's location.
         "signed-by" if value.contains("BEGIN PGP") => repository.signed_by = vec![repository.file.clone()],
         "signed-by" => {
             repository.signed_by = value.split([',', '\n', ' ']).filter_map(text::some).collect();

@@ -2,7 +2,7 @@
 
 use crate::system::model::storage::content::{FileSystem, Subvolume};
 
-/// Adds facts from the superblock to `system`.
+/// Adds metadata from the superblock to `system`.
 pub fn read_super(dump: &str, system: &mut FileSystem) {
     let number = |key: &str| {
         let line = dump.lines().find(|line| line.split_whitespace().next() == Some(key))?;

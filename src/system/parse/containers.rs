@@ -14,7 +14,7 @@ fn below<'a>(value: &'a Value, name: &str) -> &'a Value {
     value.get(name).unwrap_or(NOTHING)
 }
 
-/// A text or a list of texts as a list: docker and podman differ.
+/// Reads a field that is either a string or a list of strings, since docker and podman differ.
 fn words(value: &Value, name: &str) -> Vec<String> {
     match value.get(name) {
         Some(Value::String(one)) => text::some(one).into_iter().collect(),
@@ -67,7 +67,7 @@ fn container(item: &Value) -> Option<Container> {
     })
 }
 
-/// Adds the algorithm, which podman omits.
+/// Adds the `sha256:` prefix, which podman omits.
 fn digest(id: String) -> String {
     let is_bare = id.len() == 64 && id.chars().all(|c| c.is_ascii_hexdigit());
     if is_bare { format!("sha256:{id}") } else { id }
@@ -128,7 +128,7 @@ pub fn parse_volumes(output: &str) -> Option<Vec<Volume>> {
 /// Reads `network inspect`; leaves out the default networks of every engine.
 pub fn parse_networks(output: &str) -> Option<Vec<ContainerNetwork>> {
     json::list(output, |item| {
-        // Docker uses capitals, podman lower case.
+        // Docker capitalises field names; podman does not.
         let either = |one: &str, two: &str| json::text(item, one).or_else(|| json::text(item, two));
         let name = either("Name", "name")?;
         if matches!(name.as_str(), "bridge" | "host" | "none" | "podman") {

@@ -3,7 +3,7 @@
 use crate::system::model::services::{CronEntry, Crontab};
 use crate::system::parse::text;
 
-/// Reads a table; `user` is the owner of a table whose lines name none.
+/// Parses a crontab. `user` is the owner of a per-user crontab, whose lines have no user field.
 pub fn parse(file: &str, path: &str, user: Option<&str>) -> Crontab {
     let mut table = Crontab { path: path.to_owned(), user: user.map(str::to_owned), ..Crontab::default() };
     for line in text::lines(file, "#") {

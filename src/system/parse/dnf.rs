@@ -80,7 +80,7 @@ pub fn parse_desc(file: &str) -> Option<Package> {
         name: field("%NAME%")?,
         version: field("%VERSION%")?,
         architecture: field("%ARCH%").unwrap_or_default(),
-        // 1 means that it was installed as a dependency.
+        // Reason 1 means that the package was installed as a dependency.
         is_manual: Some(field("%REASON%").as_deref() != Some("1")),
         origin: field("%PACKAGER%"),
         ..Package::default()

@@ -1,4 +1,4 @@
-//! `dpkg-query -W` and apt's extended states: installed, held and requested packages.
+//! `dpkg-query -W` and apt's extended states: which packages are installed, held or manually installed.
 
 use std::collections::BTreeSet;
 
@@ -65,7 +65,7 @@ pub fn parse_status(file: &str) -> Vec<Package> {
     packages
 }
 
-/// Marks packages by apt's `extended_states`: those not listed as automatic were requested.
+/// Marks packages as manually installed unless apt's `extended_states` lists them as automatic.
 pub fn mark(packages: &mut [Package], extended_states: &str) {
     let mut automatic = BTreeSet::new();
     for stanza in extended_states.split("\n\n") {
@@ -78,7 +78,7 @@ pub fn mark(packages: &mut [Package], extended_states: &str) {
     }
     for package in packages {
         let (name, architecture) = (package.name.as_str(), package.architecture.as_str());
-        // Packages for `all` architectures are listed with the native one.
+        // apt lists `all` packages under the native architecture.
         let is_automatic = match architecture {
             "all" => automatic.range((name, "")..).next().is_some_and(|(found, _)| *found == name),
             _ => automatic.contains(&(name, architecture)),

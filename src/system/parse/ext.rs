@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::system::model::storage::content::FileSystem;
 
-/// Adds facts from the superblock to `system`.
+/// Adds metadata from the superblock to `system`.
 pub fn read(dump: &str, system: &mut FileSystem) {
     let fields: BTreeMap<&str, &str> = dump
         .lines()
@@ -19,7 +19,7 @@ pub fn read(dump: &str, system: &mut FileSystem) {
     system.inodes = number("Inode count");
     let mut features: Vec<String> =
         fields.get("Filesystem features").unwrap_or(&"").split_whitespace().map(str::to_owned).collect();
-    // This flag shows the current state, not an option of mkfs.
+    // These flags are runtime state, not mkfs options.
     features.retain(|feature| feature != "needs_recovery" && feature != "orphan_present");
     features.sort_unstable();
     system.features = features;
@@ -42,7 +42,7 @@ pub fn read(dump: &str, system: &mut FileSystem) {
     ];
     for (key, name) in copied {
         if let Some(value) = fields.get(key).filter(|value| !value.is_empty() && **value != "(none)") {
-            // The part in brackets, as in `1800 (00:30:00)` and `0 (user root)`, is only for people.
+            // Drop the human-readable note in values such as `1800 (00:30:00)` and `0 (user root)`.
             let value = value.split(" (").next().unwrap_or(value);
             system.options.insert(name.to_owned(), value.to_owned());
         }

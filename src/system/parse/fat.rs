@@ -1,8 +1,8 @@
-//! The boot sector of a FAT file system: width, clusters, and further options for mkfs.fat.
+//! The boot sector of a FAT file system: FAT width, cluster size and other options for mkfs.fat.
 
 use crate::system::model::storage::content::FileSystem;
 
-/// Adds facts from the boot sector to `system`, if it is one.
+/// Adds metadata from `sector` to `system`, if it is a valid boot sector.
 pub fn read(sector: &[u8], system: &mut FileSystem) {
     let Some(sector) = sector.get(..512).filter(|sector| sector[510..] == [0x55, 0xaa]) else { return };
     let word = |at: usize| u32::from(u16::from_le_bytes([sector[at], sector[at + 1]]));

@@ -16,7 +16,7 @@ fn interface(item: &Value) -> Option<Interface> {
     let mac = json::text(item, "address");
     let permanent = json::text(item, "permaddr");
     Some(Interface {
-        // `eth0@if7` also contains the other end.
+        // Strip the peer from names such as `eth0@if7`.
         name: json::text(item, "ifname")?.split('@').next().unwrap_or_default().to_owned(),
         alternative_names: json::texts(item, "altnames"),
         link_type: json::text(item, "link_type").unwrap_or_default(),

@@ -8,12 +8,12 @@ pub fn read(text: &str) -> Option<Value> {
     serde_json::from_str(text).ok()
 }
 
-/// Reads each item of a list; leaves out those for which `read` returns `None`. `None` if it is not a list.
+/// Parses a JSON array with `item`, skipping the elements it rejects. `None` if `text` is not an array.
 pub fn list<T>(text: &str, item: impl FnMut(&Value) -> Option<T>) -> Option<Vec<T>> {
     Some(read(text)?.as_array()?.iter().filter_map(item).collect())
 }
 
-/// A field as text, trimmed; numbers are written out. `None` if it is missing, null or empty.
+/// A string, number or boolean field as trimmed text. `None` if it is missing, null or empty.
 pub fn text(value: &Value, name: &str) -> Option<String> {
     let text = match value.get(name)? {
         Value::String(text) => text.trim().to_owned(),
@@ -46,7 +46,7 @@ pub fn flag(value: &Value, name: &str) -> bool {
     }
 }
 
-/// The items of a list, in a field or the value itself; empty if it is not a list.
+/// The array in the field `name`, or in `value` itself if `name` is empty. Empty if there is no array.
 pub fn items<'a>(value: &'a Value, name: &str) -> &'a [Value] {
     let list = if name.is_empty() { Some(value) } else { value.get(name) };
     list.and_then(Value::as_array).map(Vec::as_slice).unwrap_or_default()
@@ -56,13 +56,13 @@ pub fn texts(value: &Value, name: &str) -> Vec<String> {
     items(value, name).iter().filter_map(|item| item.as_str().map(str::to_owned)).collect()
 }
 
-/// The fields of a map whose values are texts or numbers.
+/// The object in the field `name`, with its values converted to strings.
 pub fn map(value: &Value, name: &str) -> std::collections::BTreeMap<String, String> {
     let Some(fields) = value.get(name).and_then(Value::as_object) else { return Default::default() };
     fields.iter().map(|(key, value)| (key.clone(), plain(value))).collect()
 }
 
-/// Any value as text: a text as it is, anything else as compact JSON.
+/// Converts a value to text: strings unchanged, anything else as compact JSON.
 pub fn plain(value: &Value) -> String {
     match value {
         Value::String(text) => text.clone(),

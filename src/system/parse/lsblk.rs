@@ -15,7 +15,7 @@ pub struct Block {
     /// The usual name, such as `vg-root` for `dm-0`.
     pub name: String,
     pub path: String,
-    /// Kernel names of the devices it is made of.
+    /// Kernel names of the underlying devices.
     pub parents: Vec<String>,
     /// `disk`, `part`, `raid1`, `crypt`, `lvm`, `loop`, `mpath`…
     pub kind: String,
@@ -49,7 +49,7 @@ pub fn parse(text: &str) -> Option<Vec<Block>> {
     Some(in_order(blocks))
 }
 
-/// Adds a device and everything below it. The parser limits JSON to 128 levels, so the stack is large enough.
+/// Adds a device and its descendants. Recursion is bounded by the JSON parser's limit of 128 levels.
 fn gather(value: &Value, parent: Option<&str>, blocks: &mut Vec<Block>) {
     let Some(name) = json::text(value, "name") else { return };
     let kname = json::text(value, "kname").unwrap_or_else(|| name.clone());
@@ -119,7 +119,7 @@ pub fn parse_blkid(text: &str) -> BTreeMap<String, BTreeMap<String, String>> {
     devices
 }
 
-/// Removes the backslashes that blkid puts before characters with a meaning in shells.
+/// Removes the backslashes that blkid puts before shell metacharacters.
 fn unescape(value: &str) -> String {
     let mut text = String::with_capacity(value.len());
     let mut characters = value.chars();

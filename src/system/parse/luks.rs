@@ -13,7 +13,7 @@ pub fn parse(dump: &str) -> Option<Luks> {
     Some(luks)
 }
 
-/// The length of the header with its key slots, which must be kept to open the data.
+/// The size of the header and its key slots, all of which is needed to decrypt the data.
 pub fn header_bytes(dump: &str) -> Option<u64> {
     let bytes = |name: &str| field(dump, name)?.split_whitespace().next()?.parse::<u64>().ok();
     match field(dump, "Version")?.as_str() {

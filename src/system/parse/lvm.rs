@@ -61,16 +61,16 @@ pub fn parse_vgs(text: &str) -> Option<Vec<VolumeGroup>> {
     Some(groups)
 }
 
-/// A logical volume with its node and length.
+/// A logical volume with its device node and size.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Listed {
-    /// Its node, such as `/dev/vg/root`; empty if it has none.
+    /// The device node, such as `/dev/vg/root`; empty if there is none.
     pub node: String,
     pub size_bytes: u64,
     pub volume: LogicalVolume,
 }
 
-/// Logical volumes in lvs' order; for one with several segments, the first row counts.
+/// Logical volumes in the order listed. Only the first row of a multi-segment volume is used.
 pub fn parse_lvs(text: &str) -> Option<Vec<Listed>> {
     let value = json::read(text)?;
     let mut listed: Vec<Listed> = Vec::new();

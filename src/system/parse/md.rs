@@ -9,7 +9,7 @@ use crate::system::parse::text;
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
     pub node: String,
-    /// Its position; `None` for a spare.
+    /// The member's position in the array; `None` for a spare.
     pub role: Option<u32>,
     /// `sync`, `spare`, `faulty`…
     pub state: String,
@@ -46,7 +46,7 @@ pub fn parse(export: &str, detail: &str) -> Option<(Raid, Vec<Member>)> {
     Some((raid, members))
 }
 
-/// Both outputs list the members; the table also has their state.
+/// Merges the members from both outputs. Only the `--detail` table has their full state.
 fn members(variables: &BTreeMap<String, String>, detail: &str) -> Vec<Member> {
     let mut members: Vec<Member> = Vec::new();
     for (key, value) in variables {

@@ -35,7 +35,7 @@ const KERNEL_TYPES: [&str; 22] = [
     "tracefs",
 ];
 
-/// False for mounts of the kernel itself and of containers.
+/// False for kernel and container mounts.
 fn is_kept(mount: &Mount) -> bool {
     let passing = ["/run/", "/var/lib/docker/", "/var/lib/containers/", "/snap/", "/proc/", "/sys/", "/dev/"];
     !KERNEL_TYPES.contains(&mount.fs_type.as_str())
@@ -51,7 +51,7 @@ pub fn parse_findmnt(output: &str) -> Option<Vec<Mount>> {
     Some(mounts)
 }
 
-/// Adds mounts, and those below them. The parser limits JSON to 128 levels, so the stack is large enough.
+/// Adds mounts and their submounts. Recursion is bounded by the JSON parser's limit of 128 levels.
 fn gather(value: &Value, name: &str, mounts: &mut Vec<Mount>) {
     for item in json::items(value, name) {
         if mounts.len() >= limits::SYSTEM_DEVICES_MAX {
@@ -168,7 +168,7 @@ pub fn parse_df(output: &str) -> BTreeMap<String, Usage> {
         let mut number = || {
             let (word, tail) = rest.split_once(char::is_whitespace)?;
             rest = tail.trim_start();
-            // `-` if a file system does not have this number.
+            // df prints `-` for a value that the file system does not report.
             Some(word.parse::<u64>().unwrap_or(0))
         };
         let usage =

@@ -15,7 +15,7 @@ pub fn parse_os_release(file: &str) -> OperatingSystem {
     }
 }
 
-/// A machine id: 32 hexadecimal digits; other texts, such as `uninitialized`, are ignored.
+/// Parses a machine id of 32 hexadecimal digits. Anything else, such as `uninitialized`, is ignored.
 pub fn parse_machine_id(file: &str) -> Option<String> {
     let id = file.trim();
     (id.len() == 32 && id.chars().all(|c| c.is_ascii_hexdigit())).then(|| id.to_ascii_lowercase())
@@ -31,7 +31,7 @@ pub fn parse_hosts(file: &str) -> Vec<HostsEntry> {
     text::lines(file, "#").filter_map(entry).collect()
 }
 
-/// Adds the settings of `resolv.conf` to `dns`; the last of `search` and `domain` counts.
+/// Adds the settings in `resolv.conf` to `dns`. The last `search` or `domain` line wins.
 pub fn read_resolv_conf(file: &str, dns: &mut Dns) {
     for line in text::lines(file, "#;") {
         let mut words = line.split_whitespace();
@@ -46,7 +46,7 @@ pub fn read_resolv_conf(file: &str, dns: &mut Dns) {
     }
 }
 
-/// The line `hosts:` of `nsswitch.conf`.
+/// Parses the `hosts:` line of `nsswitch.conf`.
 pub fn parse_host_sources(file: &str) -> Vec<String> {
     let line = text::lines(file, "#").find_map(|line| line.strip_prefix("hosts:"));
     line.unwrap_or("").split_whitespace().map(str::to_owned).collect()

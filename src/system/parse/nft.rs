@@ -39,7 +39,7 @@ fn line(kind: &str, object: &Map<String, Value>) -> String {
     line
 }
 
-/// Resets the counters in `{"counter":{"packets":5,"bytes":6}}`. JSON has at most 128 levels here.
+/// Clears counters such as `{"counter":{"packets":5,"bytes":6}}`. The parser limits the depth to 128.
 fn without_counters(value: &mut Value) {
     match value {
         Value::Array(items) => items.iter_mut().for_each(without_counters),

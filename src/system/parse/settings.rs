@@ -18,7 +18,7 @@ pub fn read_sysctl(file: &str, path: &str, found: &mut BTreeMap<String, Sysctl>)
     }
 }
 
-/// A key such as `net/ipv4/conf/eth0.1/x` with dots; its first dot or slash shows which of them separates.
+/// Converts a key like `net/ipv4/conf/eth0.1/x` to dotted form. Its first dot or slash is the separator.
 fn dotted(key: &str) -> String {
     let swap = |c| match c {
         '/' => '.',
@@ -47,7 +47,7 @@ pub fn parse_loaded(file: &str) -> Vec<String> {
     names
 }
 
-/// Adds the names of a `modules-load.d` file.
+/// Adds the module names listed in a `modules-load.d` file.
 pub fn read_at_boot(file: &str, modules: &mut Modules) {
     for line in text::lines(file, "#;") {
         let name = line.split_whitespace().next().unwrap_or_default().to_owned();

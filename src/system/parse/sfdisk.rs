@@ -4,16 +4,16 @@ use crate::system::model::storage::Partition;
 use crate::system::model::storage::content::PartitionTable;
 use crate::system::parse::text;
 
-/// A partition with its node.
+/// A partition with its device node.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Dumped {
-    /// Its node, such as `/dev/sda1`.
+    /// The device node, such as `/dev/sda1`.
     pub node: String,
     pub size_bytes: u64,
     pub partition: Partition,
 }
 
-/// Reads a dump; `sector_bytes` is the disk's value, for versions that do not print it.
+/// Parses a dump. `sector_bytes` is the fallback for sfdisk versions that omit the sector size.
 pub fn parse(dump: &str, sector_bytes: u32) -> Option<(PartitionTable, Vec<Dumped>)> {
     let mut table = PartitionTable { sector_bytes, dump: Some(dump.to_owned()), ..PartitionTable::default() };
     let mut device = String::new();
@@ -68,13 +68,13 @@ fn partition(node: &str, rest: &str, device: &str, table: &PartitionTable) -> Op
         && table.label == "dos"
         && let Some(id) = &table.uuid
     {
-        // The kernel's name for partitions of a DOS table.
+        // Derive the PARTUUID as the kernel does for a DOS table.
         one.uuid = Some(format!("{}-{number:02x}", id.trim_start_matches("0x")));
     }
     Some(dumped)
 }
 
-/// `key=value`, split at commas outside quotes; a single word has no value.
+/// Splits `key=value` pairs at unquoted commas. A bare word gets an empty value.
 fn fields(rest: &str) -> Vec<(String, String)> {
     let mut fields = Vec::new();
     let mut word = String::new();

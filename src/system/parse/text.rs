@@ -1,6 +1,6 @@
 //! Small formats that many files share: shell `KEY=value`, `key: value`, INI, quoted words.
 
-/// Trimmed lines, without empty ones and those that start with one of the characters in `comment`.
+/// Trimmed lines, skipping blank lines and lines that start with any character in `comment`.
 pub fn lines<'a>(text: &'a str, comment: &'a str) -> impl Iterator<Item = &'a str> {
     text.lines()
         .map(str::trim)
@@ -21,13 +21,13 @@ pub fn assignments(text: &str) -> Vec<(String, String)> {
     found
 }
 
-/// The value of the last `KEY=value` of that key.
+/// The last value assigned to `key`.
 pub fn assignment(text: &str, key: &str) -> Option<String> {
     let found = assignments(text).into_iter().rev().find(|(name, _)| name == key);
     found.map(|(_, value)| value).filter(|value| !value.is_empty())
 }
 
-/// A word as a shell reads it: without quotes, backslashes (except in '…') and a comment after a space.
+/// Unquotes a value as a shell would: removes quotes, escapes (except in '…') and a trailing comment.
 pub fn unquote(value: &str) -> String {
     let mut text = String::with_capacity(value.len());
     let mut quote = None;
@@ -50,7 +50,7 @@ pub fn unquote(value: &str) -> String {
 /// One section of an INI file: its name and its settings, in order.
 pub type Section = (String, Vec<(String, String)>);
 
-/// An INI file: sections with `key = value`, in order; lines starting with a space continue the last one.
+/// Parses an INI file into sections, in order. An indented line continues the previous value.
 pub fn ini(text: &str) -> Vec<Section> {
     let mut sections: Vec<Section> = Vec::new();
     for line in text.lines() {
@@ -80,7 +80,7 @@ pub fn setting<'a>(settings: &'a [(String, String)], key: &str) -> Option<&'a st
     settings.iter().rev().find(|(name, _)| name == key).map(|(_, value)| value.as_str())
 }
 
-/// A trimmed text; `None` if it is empty.
+/// `text`, trimmed; `None` if the result is empty.
 pub fn some(text: &str) -> Option<String> {
     let text = text.trim();
     (!text.is_empty()).then(|| text.to_owned())

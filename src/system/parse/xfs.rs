@@ -2,7 +2,7 @@
 
 use crate::system::model::storage::content::FileSystem;
 
-/// Adds facts from the superblock to `system`.
+/// Adds metadata from the superblock to `system`.
 pub fn read(info: &str, system: &mut FileSystem) {
     let mut section = String::new();
     let mut found: Vec<(String, String)> = Vec::new();

@@ -1,4 +1,4 @@
-//! Rebuilds a whole machine on empty disks: the request, and the actions in their order.
+//! Plans the rebuild of a whole machine on empty disks, turning a request into ordered actions.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use crate::system::rebuild::{boot, file_systems, identity, layers, partitions};
 pub const NEVER_RESTORED: &[&str] =
     &["/.lifeboat", "/dev/*", "/proc/*", "/sys/*", "/run/*", "/tmp/*", "lost+found"];
 
-/// A disk of the snapshot, and its replacement.
+/// A captured disk and its replacement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mapped {
     /// Key of the captured disk; see [`captured_disk`].
@@ -25,7 +25,7 @@ pub struct Mapped {
     pub sector_bytes: u32,
 }
 
-/// A machine to rebuild, and the disks for it.
+/// A machine to rebuild, with its target disks.
 pub struct BareMetal<'a> {
     pub state: &'a SystemState,
     pub disks: &'a [Mapped],
@@ -37,12 +37,12 @@ pub struct BareMetal<'a> {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Options {
     pub room: Room,
-    /// The firmware of the current machine, the only one that can get boot entries.
+    /// The firmware of the machine running the rebuild. Boot entries can only be created there.
     pub firmware: Firmware,
-    /// True if the machine is the captured one or identical, so that the captured initial RAM disk works.
+    /// True if the hardware matches the captured machine's, so the captured initial RAM disk will work.
     pub is_same_hardware: bool,
     pub identity: Identity,
-    /// Network interfaces: the captured name for each hardware address here.
+    /// Maps this machine's MAC addresses to captured interface names.
     pub interfaces: Vec<InterfaceHere>,
     pub protected: Vec<DiskIdentity>,
 }
@@ -55,7 +55,7 @@ pub enum Room {
     /// The partition that contains `/` (or else the largest suitable one) takes the remaining space.
     #[default]
     Grow,
-    /// Like `Grow`, but partitions also shrink if space is missing, as long as their files fit.
+    /// Like `Grow`, but the partition may also shrink on a smaller disk, as long as its files fit.
     Fit,
 }
 
@@ -77,10 +77,10 @@ pub struct InterfaceHere {
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rebuild {
-    /// In an order that respects their dependencies. The stages `Disks` and `FileSystems` come before
-    /// restoring files, the stage `Boot` after; the executor adds that dependency.
+    /// The actions, in dependency order. Files are restored after the `Disks` and `FileSystems` stages and
+    /// before `Boot`; the executor adds that dependency.
     pub actions: Vec<Action>,
-    /// Differences from the captured machine, as sentences.
+    /// Human-readable warnings about differences from the captured machine.
     pub warnings: Vec<String>,
     /// Ids of the actions that mount file systems: restoring files needs all of them.
     pub mounts: Vec<String>,
@@ -99,7 +99,7 @@ pub fn plan(asked: &BareMetal<'_>) -> Result<Rebuild, RebuildError> {
     Ok(rebuild)
 }
 
-/// The captured disk of that identity: by kernel name only if no number is given, and never by size.
+/// Finds the captured disk `wanted`: by path only if it has no WWN or serial, and never by size.
 pub fn captured_disk<'a>(storage: &'a Storage, wanted: &DiskIdentity) -> Result<&'a Device, RebuildError> {
     let disks = storage.devices.iter().filter_map(|device| match &device.kind {
         DeviceKind::Disk(disk) => Some((device, disk)),
@@ -120,7 +120,7 @@ pub fn captured_disk<'a>(storage: &'a Storage, wanted: &DiskIdentity) -> Result<
     }
 }
 
-/// True if `wanted` identifies this disk: by the given numbers, or else by its path.
+/// True if `wanted` identifies this disk, by WWN and serial number if given, otherwise by path.
 fn is_meant(device: &Device, disk: &Disk, wanted: &DiskIdentity) -> bool {
     let own = identity_of(device, disk);
     if !wanted.is_anonymous() {

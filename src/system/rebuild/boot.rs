@@ -1,8 +1,8 @@
 //! Makes the rebuilt machine bootable: initial RAM disk, boot loader and the firmware's entry.
 //!
-//! This uses the machine's own tools in its own root, with the kernel's file systems mounted below it,
-//! because they know best what this release's boot loader needs. A UEFI boot loader is also installed at the
-//! removable path, where any firmware looks if it has no entry.
+//! This runs the restored machine's own tools in a chroot, with the kernel's file systems mounted, because
+//! those tools know what their release's boot loader needs. A UEFI boot loader is also installed at the
+//! removable path, which any firmware tries if it has no boot entry.
 
 use crate::system::action::{Action, Check, CommandLine, Operation, Place, Stage, disk};
 use crate::system::model::boot::{EfiEntry, Firmware, Loader};
@@ -160,7 +160,7 @@ impl Maker<'_> {
         made
     }
 
-    /// Updates GRUB's configuration. Some releases keep a map of disks, which refers to the old ones.
+    /// Regenerates GRUB's configuration. Removes any `device.map`, which still refers to the old disks.
     fn grub_config(&self, loader: &Loader) -> Made {
         let directory = if self.is_rpm { "/boot/grub2" } else { "/boot/grub" };
         let usual = format!("{directory}/grub.cfg");
@@ -179,7 +179,7 @@ impl Maker<'_> {
         let own = self.vendor(loader);
         let mut commands = Vec::new();
         if self.is_rpm {
-            // These distributions' signed programs came with the files; grub2-install would replace them.
+            // The signed binaries were restored with the files; grub2-install would overwrite them.
             commands.push(self.fallback(directory, &own));
         } else {
             let install = self.grub("install");
@@ -215,7 +215,7 @@ impl Maker<'_> {
         }
     }
 
-    /// Copies the vendor's programs to the firmware's default path, unless there already are any.
+    /// Copies the vendor's programs to the firmware's default path, unless a loader is already there.
     fn fallback(&self, directory: &str, vendor: &str) -> CommandLine {
         let script = "cd \"$0/EFI\" && mkdir -p BOOT && for arch in x64 aa64 ia32; do \
                       if [ -e \"$1/shim$arch.efi\" ] && [ ! -e BOOT/BOOT$arch.EFI ]; then \
@@ -230,7 +230,7 @@ impl Maker<'_> {
         ("boot-loader:systemd-boot".to_owned(), "install systemd-boot".to_owned(), vec![command])
     }
 
-    /// Creates the firmware's entry, if this is the machine that will boot, and its firmware has entries.
+    /// Creates the UEFI boot entry, if this machine uses UEFI and will boot from the target disk.
     fn entry(&self) -> Option<(String, CommandLine)> {
         let efi =
             self.stack.state.boot.efi.as_ref().filter(|_| self.stack.options.firmware == Firmware::Uefi)?;
@@ -248,7 +248,7 @@ impl Maker<'_> {
         Some((format!("tell the firmware to start {}", entry.label), command))
     }
 
-    /// The target disk and partition of an entry; `None` for an image, which is not this machine's.
+    /// The target disk and partition of an entry; `None` for an image, which this machine will not boot.
     fn place_of<'e>(&self, entry: &'e EfiEntry) -> Option<(&'e EfiEntry, String, u32)> {
         let uuid = entry.partition.as_deref()?;
         self.stack.devices().find_map(|device| match &device.kind {

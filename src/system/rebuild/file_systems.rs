@@ -13,7 +13,7 @@ use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::layers::ours;
 use crate::system::rebuild::stack::Stack;
 
-/// Features of ext2/3/4 that are passed to `mkfs`; the others are states, or implied by these.
+/// The ext2/3/4 features passed to `mkfs`. Any others are runtime state or implied by this list.
 const EXT_FEATURES: &[&str] = &[
     "64bit",
     "bigalloc",
@@ -56,7 +56,7 @@ const XFS_FEATURES: &[(&str, &str)] = &[
     ("nrext64", "-i"),
     ("ftype", "-n"),
 ];
-/// The usual number of bytes per inode; a file system close to that needs no option.
+/// The default bytes per inode. A ratio close to this needs no `mkfs` option.
 const USUAL_INODE_RATIO: u64 = 16 << 10;
 
 pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
@@ -100,7 +100,7 @@ fn step(stack: &Stack<'_>, device: &Device, title: String, commands: Vec<Command
     }
 }
 
-/// Done if the device has the expected contents.
+/// A check that passes if the device already has the expected UUID.
 fn holds(node: &str, uuid: Option<&str>) -> Option<Check> {
     let command = CommandLine::new(["blkid", "-p", "-s", "UUID", "-o", "value", node]);
     uuid.map(|uuid| Check::Prints { command, text: uuid.to_owned() })
@@ -146,7 +146,7 @@ fn file_system(
         commands.extend(subvolumes(fs, &nodes[0], &mut rebuild.warnings));
     }
     let title = format!("make the {} file system of {}", fs.fs_type, stack.title(device));
-    // A btrfs also needs its subvolumes, which blkid does not show.
+    // blkid cannot tell whether the subvolumes exist, so a btrfs with subvolumes gets no check.
     let check = holds(&nodes[0], fs.uuid.as_deref()).filter(|_| fs.subvolumes.is_empty());
     let mut action = Action { check, ..step(stack, device, title, commands) };
     for other in btrfs_devices(stack, fs).filter(|other| other.key != device.key) {
@@ -205,7 +205,7 @@ fn xfs(fs: &FileSystem) -> Vec<String> {
     if let Some(bytes) = fs.options.get("inode_bytes") {
         parts.entry("-i").or_default().push(format!("size={bytes}"));
     }
-    // If no feature is known, `mkfs` decides.
+    // If no features were captured, use the defaults of `mkfs`.
     for (name, option) in XFS_FEATURES.iter().filter(|_| !fs.features.is_empty()) {
         let is_on = fs.features.iter().any(|feature| feature == name);
         // Features that this version of `mkfs` may not know are only mentioned if they must be enabled.
@@ -240,7 +240,7 @@ fn vfat(fs: &FileSystem) -> Vec<String> {
     mkfs("vfat", &[], options)
 }
 
-/// The devices of a btrfs on several devices.
+/// All member devices of a btrfs file system.
 fn btrfs_devices<'a>(stack: &'a Stack<'_>, fs: &'a FileSystem) -> impl Iterator<Item = &'a Device> {
     stack.storage().devices.iter().filter(move |device| match &device.content {
         Some(Content::FileSystem(other)) => {
@@ -286,7 +286,7 @@ fn subvolumes(fs: &FileSystem, node: &str, warnings: &mut Vec<String>) -> Vec<Co
     vec![CommandLine::new(fixed.into_iter().chain(paths))]
 }
 
-/// True if a subvolume's path is not empty and stays below the top.
+/// True if a subvolume's path is not empty and cannot escape the file system's root.
 fn is_below(path: &str) -> bool {
     let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
     !parts.is_empty() && parts.iter().all(|part| !matches!(*part, "." | "..")) && !path.starts_with('<')
@@ -296,7 +296,7 @@ fn is_below(path: &str) -> bool {
 fn mounts(stack: &Stack<'_>, made: &BTreeMap<&str, String>, rebuild: &mut Rebuild) {
     let storage = stack.storage();
     let mut wanted: BTreeMap<&str, (&str, Option<String>)> = BTreeMap::new();
-    // fstab, and other mounts at the time of the capture, except second mounts of a file system.
+    // Combine the captured mounts with fstab, skipping repeated mounts of a file system.
     for mount in storage.mounts.iter().filter(|mount| mount.fs_root == "/" || mount.fs_type == "btrfs") {
         if let Some(key) = &mount.device {
             let again = wanted.values().any(|(other, _)| other == key) && mount.fs_type != "btrfs";
@@ -316,7 +316,7 @@ fn mounts(stack: &Stack<'_>, made: &BTreeMap<&str, String>, rebuild: &mut Rebuil
         }
     }
     let mut above: Vec<(&str, String)> = Vec::new();
-    // In the order of names, each mount point comes after the one that contains it.
+    // Sorting by path puts each mount point after its parent.
     for (target, (key, subvolume)) in wanted {
         let Some(device) = storage.device(key).filter(|_| stack.comes_back(key)) else { continue };
         let Some(Content::FileSystem(fs)) = &device.content else { continue };
@@ -338,7 +338,7 @@ fn is_in(target: &str, holder: &str) -> bool {
     holder == "/" || target.strip_prefix(holder).is_some_and(|rest| rest.starts_with('/'))
 }
 
-/// Whether one of the following devices is mounted at `$0`: any other may be mounted there.
+/// Tests whether the device mounted at `$0` is one of the arguments, rather than an unrelated device.
 const MOUNTED: &str = "{ at=$(findmnt -nvro SOURCE --mountpoint \"$0\" | tail -n 1); \
                        at=$(readlink -f \"$at\" || echo \"$at\"); for node; do \
                        test \"$at\" = \"$(readlink -f \"$node\" || echo \"$node\")\" && break; done; }";

@@ -111,7 +111,7 @@ fn uuid_of<'a>(stack: &Stack<'a>, key: &str) -> Option<&'a str> {
     }
 }
 
-/// Gives the interface here its captured name, and updates its hardware address in files.
+/// Gives a local interface its captured name, and updates its MAC address in configuration files.
 fn interface(
     stack: &Stack<'_>,
     here: &InterfaceHere,
@@ -169,7 +169,7 @@ fn who(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) -> Result
         }
     }
     if identity.new_machine_id {
-        // Empty, not missing: the first boot then creates an id, but starts no first-time setup.
+        // An empty file makes the first boot create an id; a missing file would also start first-time setup.
         add(
             "machine-id",
             "let the first boot make a new machine-id",

@@ -1,6 +1,6 @@
 //! Recreates layers above partitions, parents first: md arrays, LUKS containers, volume groups.
 //!
-//! Each layer is created once, which lasts, and activated in every run that needs it, which does not.
+//! Each layer is created once. Activation does not persist, so every run that needs a layer repeats it.
 
 use crate::system::action::{Action, Check, CommandLine, Stage, Stdin};
 use crate::system::model::DIRECTORY;
@@ -25,7 +25,7 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
                 };
                 rebuild.actions.extend(container(stack, below, luks, opened, &mut rebuild.warnings));
             }
-            // A group is created with its first volume: all its physical volumes come before that.
+            // Create a group on reaching its first volume, when all its physical volumes are planned.
             DeviceKind::Volume(volume) if !groups.contains(&volume.group.as_str()) => {
                 groups.push(&volume.group);
                 rebuild.actions.extend(lvm::group(stack, &volume.group)?);
@@ -43,10 +43,10 @@ fn unknown(device: &Device, what: &str) -> RebuildError {
     RebuildError::Unknown { device: device.name.clone(), what: what.to_owned() }
 }
 
-// Checks the names of two paths. If neither the entry nor its directory exists, `readlink` prints nothing, so
-// the plain path is used: two missing entries must not count as equal.
+// The scripts below compare resolved paths. `readlink` prints nothing if the parent directory is missing, so
+// they fall back to the plain path; otherwise two missing paths would compare equal.
 
-/// Whether the array `$0` has the UUID `$1` and only the devices that follow: the old disks may be here too.
+/// Tests that array `$0` has UUID `$1` and uses only the listed devices: the old disks may be attached.
 const ASSEMBLED: &str = "{ told=$(mdadm --detail --export \"$0\") && uuid=$1 && shift && \
                          printf '%s\\n' \"$told\" | grep -qx \"MD_UUID=$uuid\" && test -z \"$(\
                          printf '%s\\n' \"$told\" | sed -n 's/^MD_DEVICE_.*_DEV=//p' | while read -r at; do \
@@ -59,7 +59,7 @@ const OPENED: &str = "{ at=$(cryptsetup status \"$0\" | sed -n 's/^ *device: *//
                       test \"$(readlink -f \"$at\" || echo \"$at\")\" = \
                       \"$(readlink -f \"$1\" || echo \"$1\")\"; }";
 
-/// An action of this stage that is done once.
+/// A persistent action in the `Disks` stage, which runs only once.
 pub(super) fn made(
     stack: &Stack<'_>,
     device: &Device,
@@ -70,15 +70,15 @@ pub(super) fn made(
     Action { destroys: stack.targets(&device.key), ..Action::new(id, title, Stage::Disks, commands) }
 }
 
-/// An action of this stage that activates the result of the action `made`, and is released at the end.
+/// A volatile action that activates what `made` created, and is released at the end of the run.
 pub(super) fn brought_up(id: String, title: String, made: &Action, commands: Vec<CommandLine>) -> Action {
     let needs = vec![made.id.clone()];
     Action { volatile: true, needs, ..Action::new(id, title, Stage::Disks, commands) }
 }
 
-/// A command that runs `then` if `test` is true for `words`; otherwise it fails (without `then`) or does
-/// nothing. The running machine may have its own devices with the same names: those that are not on the
-/// targets neither count as done nor are released.
+/// A shell command that evaluates `test` with `words` as arguments, and runs `then` if it passes. If `then`
+/// is empty, the command just returns the test's status. This keeps same-named devices of the running machine
+/// from being released or mistaken for finished work.
 pub(super) fn ours(test: &str, then: &str, words: &[&str]) -> CommandLine {
     let script = match then {
         "" => test.to_owned(),
@@ -103,7 +103,7 @@ fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2],
         option("chunk", &format!("{}K", raid.chunk_bytes >> 10));
     }
     if let Some(name) = raid.name.as_deref() {
-        // mdadm writes `HOST:NAME`, and treats them separately.
+        // mdadm prints `HOST:NAME`, but takes the two parts as separate options.
         let (host, own) = name.split_once(':').unwrap_or(("any", name));
         option("homehost", host);
         option("name", own);
@@ -187,7 +187,7 @@ fn container(
     [create, open]
 }
 
-/// Restores the header through a private temporary file, because cryptsetup reads none from a pipe.
+/// Restores the header through a private temporary file, because cryptsetup cannot read it from a pipe.
 fn restore_header(node: &str, uuid: &str, entry: &str) -> Vec<CommandLine> {
     let file = format!("/run/lifeboat-luks-{uuid}");
     let save = CommandLine::new(["sh", "-c", "umask 077 && cat > \"$0\"", &file]);

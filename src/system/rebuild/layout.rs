@@ -1,8 +1,8 @@
 //! Places partitions on a disk of another size.
 //!
-//! As little as possible is changed: all partitions except one keep their start and size. That one is the
-//! partition with `/`, or else the largest suitable one. It takes the difference, and the partitions after
-//! it move, by whole megabytes so that they stay aligned.
+//! As little as possible is changed. Only one partition is resized: the one that holds `/`, or else the
+//! largest suitable one. It absorbs the difference in size, and the partitions after it move by whole MiB so
+//! that they stay aligned.
 
 use crate::system::action::Place;
 use crate::system::model::storage::content::{Content, PartitionTable};
@@ -11,13 +11,13 @@ use crate::system::rebuild::bare_metal::{Mapped, Room};
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::stack::Stack;
 
-/// Starts and sizes are multiples of this.
+/// Partitions are moved and resized by multiples of this value.
 const ALIGN_BYTES: u64 = 1 << 20;
-/// Bytes of the entries of a GPT; the end of the disk contains a copy.
+/// The size of a GPT's entry array, which has a backup copy at the end of the disk.
 const GPT_ENTRIES_BYTES: u64 = 16 << 10;
-/// Space that a file system needs for its own structures: a tenth, plus this.
+/// Allowance for file system overhead, in addition to a tenth of the used space.
 const SPARE_BYTES: u64 = 64 << 20;
-/// Most sectors in a DOS table.
+/// Maximum number of sectors that a DOS table can address.
 const DOS_SECTORS: u64 = 1 << 32;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -44,7 +44,7 @@ pub(super) fn place<'a>(
     let used = children.iter().map(|(device, part)| part.start_bytes.saturating_add(device.size_bytes));
     let used = used.max().unwrap_or(0);
     let flexible = flexible(stack, &children);
-    // Rounded down in both directions: never more than is available, and never less than is missing.
+    // Round down, so that growth never exceeds the free space and shrinking always covers the shortfall.
     let room = (i128::from(end) - i128::from(used)).div_euclid(i128::from(ALIGN_BYTES));
     let room = room * i128::from(ALIGN_BYTES);
     let change = match (stack.options.room, flexible) {
@@ -111,7 +111,7 @@ fn end_of(table: &PartitionTable, mapped: &Mapped) -> u64 {
     }
 }
 
-/// The partition that takes the difference in size.
+/// The partition that absorbs the difference in disk size.
 fn flexible<'a>(
     stack: &Stack<'a>,
     children: &[(&'a Device, &'a Partition)],
@@ -166,7 +166,7 @@ fn check_alignment(
 
 pub(super) fn too_small(mapped: &Mapped, disk: &Device, needed_bytes: u64, hint: &str) -> RebuildError {
     let resize = match mapped.to.place {
-        // Sizes in files that people write are binary: `G` is a GiB.
+        // Sizes in plan files use binary units: `G` means GiB.
         Place::Image { .. } => format!("; set `size = \"{}G\"` for it", needed_bytes.div_ceil(1 << 30)),
         Place::Device(_) => String::new(),
     };

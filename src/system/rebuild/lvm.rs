@@ -1,8 +1,8 @@
 //! LVM: a volume group with its physical and logical volumes.
 //!
-//! If LVM's own backup of the group was captured, and no physical volume became smaller, that backup is
-//! restored and everything keeps its UUID. Groups with pools are an exception: the backup does not include
-//! the pools' metadata. Otherwise the group is created volume by volume.
+//! If LVM's own backup of the group was captured and no physical volume has shrunk, that backup is restored
+//! and everything keeps its UUID. Otherwise the group is created volume by volume. Groups with pools are
+//! always created that way, because the backup lacks the pools' metadata.
 
 use crate::system::action::{Action, Check, CommandLine};
 use crate::system::model::storage::content::{Content, PhysicalVolume, VolumeGroup};
@@ -11,10 +11,10 @@ use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::layers::{brought_up, made, ours};
 use crate::system::rebuild::stack::Stack;
 
-/// Types of volumes that are created together with others.
+/// Internal volume types, which LVM creates as part of other volumes.
 const INNER: &[&str] = &["cache-pool", "error"];
 
-/// Whether the group `$0` is only on these devices: the running machine may have one of that name.
+/// Tests that group `$0` is on exactly the listed devices: the running machine may use the same name.
 const ON_TARGETS: &str = "{ test \"$(pvs --noheadings --options pv_name --select vg_name=\"$0\" | \
                           while read -r at; do readlink -f \"$at\" || echo \"$at\"; done | sort)\" = \
                           \"$(for at; do readlink -f \"$at\" || echo \"$at\"; done | sort)\"; }";
@@ -57,7 +57,7 @@ pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, Rebuil
     let known = ours(&format!("{ON_TARGETS} || {elsewhere}"), "", &own);
     let (id, title) = (format!("volumes:{name}"), format!("make the volume group {name}"));
     let create = Action {
-        // Volumes may be missing after an interruption, so it must be repeated.
+        // No check: an interruption may leave volumes missing, so the action must be repeated.
         check: None,
         needs: physical.iter().map(|(device, _)| stack.ready(&device.key)).collect(),
         destroys: physical.iter().flat_map(|(device, _)| stack.targets(&device.key)).collect(),
@@ -77,7 +77,7 @@ pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, Rebuil
     Ok(vec![create, activate])
 }
 
-/// Removes the remains of an interrupted attempt, so that the next can start from the beginning.
+/// Removes the leftovers of an interrupted attempt, so that a retry starts from scratch.
 fn cleared(stack: &Stack<'_>, name: &str, physical: &[(&Device, &PhysicalVolume)]) -> Vec<CommandLine> {
     // A group of that name that is not on the targets belongs to the current machine, and is left alone.
     let gone = "group=$(pvs --noheadings --options vg_name \"$1\" 2>/dev/null | tr -d ' '); \
@@ -180,7 +180,7 @@ fn volume_anew(device: &Device, volume: &LogicalVolume) -> Result<CommandLine, R
     Ok(CommandLine::new(argv))
 }
 
-/// Gives additional space to the volume with `/`, or else the largest; what was free stays free.
+/// Gives any added space to the volume with `/`, or else the largest. Previously free space stays free.
 fn grown(
     stack: &Stack<'_>,
     group: &VolumeGroup,
@@ -196,7 +196,7 @@ fn grown(
     let mut commands: Vec<CommandLine> =
         physical.iter().map(|(device, _)| CommandLine::new(["pvresize", &stack.node(device)])).collect();
     let (size, name) = (format!("+{gain}b"), format!("{}/{}", volume.group, volume.name));
-    // If the metadata now needs more space than before, the last extent may be missing.
+    // Fall back to all free space: larger metadata may leave the group one extent short.
     let extend = "lvextend --size \"$0\" \"$1\" || lvextend --extents +100%FREE \"$1\"";
     commands.push(CommandLine::new(["sh", "-c", extend, &size, &name]));
     commands

@@ -91,7 +91,7 @@ fn script(
         if let Some(word) = words.into_iter().flatten().find(|word| !is_word(word)) {
             return hostile("partition's type or UUID", word);
         }
-        // sfdisk finds a partition's number at the end of any name. Writing to a string cannot fail.
+        // sfdisk takes the partition number from the end of any name. Writing to a string cannot fail.
         let _ = write!(
             text,
             "p{} : start={}, size={}, type={}",

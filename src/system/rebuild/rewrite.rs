@@ -1,25 +1,25 @@
-//! Changes to configuration files for a machine that differs from the captured one, as data.
+//! Declarative edits to configuration files, for a machine that differs from the captured one.
 //!
-//! Every rewrite can be applied again to its own result, so that an interrupted run can simply continue. All
-//! other bytes stay as they are, including comments, alignment and text in any encoding.
+//! Every rewrite is idempotent, so an interrupted run can simply continue. All other bytes are preserved,
+//! including comments, alignment and text in any encoding.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-/// Marks a line that was turned into a comment.
+/// The prefix added to lines that are commented out.
 const DISABLED: &str = "# not rebuilt: ";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case", deny_unknown_fields)]
 pub enum Rewrite {
-    /// In a table like fstab or crypttab, replaces values of the field `field`, from 0, except in comments.
+    /// Replaces values in the zero-based column `field` of a table like fstab or crypttab. Skips comments.
     Field {
         /// The device is field 0 in fstab and 1 in crypttab.
         field: usize,
         values: BTreeMap<String, String>,
     },
-    /// In such a table, turns every line into a comment whose field `field` has one of these values.
+    /// Comments out every line of such a table whose column `field` is one of `values`.
     Disable { field: usize, values: BTreeSet<String> },
     /// Replaces whole words everywhere, such as UUIDs. A word has letters, digits and `_ - . : /`.
     Words {
@@ -31,7 +31,7 @@ pub enum Rewrite {
 }
 
 impl Rewrite {
-    /// The new contents of a file with the contents `old`.
+    /// Applies the rewrite to the file contents `old`.
     pub fn apply(&self, old: &[u8]) -> Vec<u8> {
         let mut new = Vec::with_capacity(old.len());
         for line in old.split_inclusive(|byte| *byte == b'\n') {
@@ -83,8 +83,8 @@ fn rewrite_words(line: &[u8], words: &BTreeMap<String, String>, ignore_case: boo
     });
 }
 
-/// Copies `line`, and calls `replace` with the number and text of each run of bytes for which `of_word` is
-/// true; its result, if any, replaces the run.
+/// Copies `line` to `new`, passing the index and text of each word to `replace`, which may return a
+/// substitute. A word is a run of bytes accepted by `of_word`.
 fn rewrite_runs<'a>(
     line: &[u8],
     of_word: impl Fn(u8) -> bool,

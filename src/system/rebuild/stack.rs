@@ -15,7 +15,7 @@ use crate::system::rebuild::layout::{self, Placed};
 pub(super) struct Stack<'a> {
     pub state: &'a SystemState,
     pub options: &'a Options,
-    /// The directory below which it is assembled.
+    /// The directory below which the new machine is assembled.
     pub root: &'a str,
     /// The target of each disk, by the captured disk's key.
     pub mapping: BTreeMap<&'a str, &'a Mapped>,
@@ -23,7 +23,7 @@ pub(super) struct Stack<'a> {
     pub places: BTreeMap<&'a str, Placed>,
     /// Keys of the devices that are rebuilt.
     kept: BTreeSet<&'a str>,
-    /// Their new sizes, in bytes.
+    /// The new size of each rebuilt device, in bytes.
     sizes: BTreeMap<&'a str, u64>,
 }
 
@@ -55,7 +55,7 @@ impl<'a> Stack<'a> {
         self.storage().devices.iter().filter(|device| self.comes_back(&device.key))
     }
 
-    /// True if the device of that key is rebuilt.
+    /// True if the device `key` is rebuilt.
     pub fn comes_back(&self, key: &str) -> bool {
         self.kept.contains(key)
     }
@@ -98,7 +98,7 @@ impl<'a> Stack<'a> {
         }
     }
 
-    /// The names of the target disks below the device of that key.
+    /// The names of the target disks that underlie the device `key`.
     pub fn targets(&self, key: &str) -> Vec<String> {
         let mut names: Vec<String> = Vec::new();
         for below in self.storage().disks_below(key) {
@@ -120,7 +120,7 @@ impl<'a> Stack<'a> {
         targets.map(String::as_str).filter(|target| target.starts_with('/')).min_by_key(|target| target.len())
     }
 
-    /// A device's name for the user: its mount point, or its captured name.
+    /// A device's display name: its mount point, or else its captured name.
     pub fn title(&self, device: &'a Device) -> &'a str {
         self.mounted_at(&device.key).unwrap_or(&device.name)
     }
@@ -140,8 +140,8 @@ impl<'a> Stack<'a> {
         false
     }
 
-    /// Checks names, because they go into command lines and paths. A name that looks like an option or leads
-    /// elsewhere cannot come from a capture.
+    /// Validates names, because they go into command lines and paths. A genuine capture has no name that
+    /// looks like an option or escapes its directory.
     fn check_names(&self) -> Result<(), RebuildError> {
         let plain = |what: &'static str, name: &str| {
             let is_plain = |c: char| c.is_ascii_alphanumeric() || "+_.-:".contains(c);
@@ -178,7 +178,7 @@ impl<'a> Stack<'a> {
         Ok(())
     }
 
-    /// Selects the devices to rebuild: all on mapped disks, or arrays that work without the missing members.
+    /// Selects the devices to rebuild: those entirely on mapped disks, plus arrays that can run degraded.
     fn keep(&mut self, warnings: &mut Vec<String>) {
         for device in &self.storage().devices {
             let kept = device.parents.iter().filter(|parent| self.comes_back(parent)).count();
@@ -210,7 +210,7 @@ impl<'a> Stack<'a> {
         }
     }
 
-    /// Fails if a device is left out that the machine needs to start; warns about others.
+    /// Fails if a device needed for booting is left out. Warns about other omitted devices.
     fn check_left_out(&self, warnings: &mut Vec<String>) -> Result<(), RebuildError> {
         if !self.storage().devices.iter().any(|device| self.carries_root(&device.key)) {
             let report = self.state.collectors.iter().find(|report| report.name == "storage");
@@ -261,7 +261,7 @@ impl<'a> Stack<'a> {
         Ok(())
     }
 
-    /// Checks that a disk without partitions does not become smaller.
+    /// Checks that the contents of an unpartitioned disk fit on its target.
     fn check_whole_disk(&self, device: &Device) -> Result<(), RebuildError> {
         let Some(mapped) = self.mapping.get(device.key.as_str()) else { return Ok(()) };
         let needed_bytes = layout::minimum(self, device);
@@ -272,7 +272,7 @@ impl<'a> Stack<'a> {
         }
     }
 
-    /// The change in size of a device that is built on others.
+    /// The new size of a device, derived from the change in size of its parents.
     fn size_above(&self, device: &Device) -> u64 {
         let changes = device.parents.iter().filter_map(|key| {
             let parent = self.storage().device(key)?;

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use crate::sys::mounts::Mounts;
 use crate::system::volume::{NAME, Planned, Removal, Runner, VolumeError, text};
 
-/// The inode number of the top of every subvolume.
+/// The inode number of every subvolume's root directory.
 const TOP_INODE: u64 = 256;
 
 pub(super) fn plan(
@@ -55,9 +55,9 @@ fn nested(origin: &Path, from: &str, runner: &dyn Runner) -> Result<Vec<(PathBuf
     Ok(other.map(|path| (origin.join(path), "it is a separate subvolume".to_owned())).collect())
 }
 
-/// Paths of subvolumes below the one in `shown`, relative to it.
+/// The paths of the subvolumes in `listed`, relative to the subvolume that `shown` describes.
 fn names_below(shown: &str, listed: &str) -> Vec<PathBuf> {
-    // The first line is the subvolume's path from the top of the file system, which is `/`.
+    // The first line is the subvolume's path within the file system, or `/` for the top level.
     let own = shown.lines().next().unwrap_or_default().trim().trim_matches('/');
     let own = if own == "<FS_TREE>" { "" } else { own };
     let paths = listed.lines().filter_map(|line| line.split_once(" path ").map(|(_, path)| path));

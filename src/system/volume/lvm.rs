@@ -1,7 +1,7 @@
 //! Snapshots of logical volumes, mounted read-only below the state directory.
 //!
-//! A snapshot of a thin volume needs no space of its own. Any other gets a fixed size; if more than that
-//! changes during the backup, the snapshot becomes invalid and reading it fails.
+//! A snapshot of a thin volume needs no space of its own. Other snapshots get a fixed size; if the changes
+//! during the backup exceed that size, the snapshot becomes invalid and reading it fails.
 
 use std::path::Path;
 
@@ -58,7 +58,7 @@ pub(super) fn plan(
         (true, false) => create.extend(["--size", size]),
     }
     create.push(&origin);
-    // A mounted file system looks as after a crash; the snapshot is writable, so its log can be replayed.
+    // A snapshot of a mounted file system looks crashed. It is writable, so its journal can be replayed.
     let options = if mount.kind == "xfs" { "ro,nouuid" } else { "ro" };
     Ok(Planned {
         origin: mount.point.clone(),

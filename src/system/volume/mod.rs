@@ -1,9 +1,9 @@
-//! Snapshots of file systems as sources: created read-only, read under the original names, and removed.
+//! File system snapshots as backup sources: created read-only, read under the original paths, then removed.
 //!
-//! A plan ([`Planned`]) is data: how a snapshot is created, found and removed. Before the first one is
+//! A plan ([`Planned`]) describes how a snapshot is created, found and removed. Before any snapshot is
 //! created, a record of how to remove them all is written to the state directory. If a run is killed, the
-//! record remains, and the next run of the job first removes everything in it. `btrfs`, `lvm` and `zfs` plan
-//! from the output of their programs; they use a [`Runner`], so that tests can use recorded output.
+//! record remains, and the job's next run first removes everything listed there. `btrfs`, `lvm` and `zfs`
+//! build their plans from their tools' output, through a [`Runner`] so that tests can use recorded output.
 //!
 //! The walk reads contents from the snapshot, but paths, patterns and the catalogue use the original names. A
 //! btrfs snapshot keeps inode numbers and change times, so unchanged files are not read again.
@@ -40,25 +40,25 @@ pub enum Method {
         size: String,
     },
     Commands {
-        /// The directory that it is a snapshot of.
+        /// The directory to snapshot.
         of: PathBuf,
-        /// Commands for `sh -c` that make it.
+        /// Shell commands that create the snapshot.
         create: Vec<String>,
         path: PathBuf,
-        /// Shell commands that remove it; they also run after a previous run was killed.
+        /// Shell commands that remove the snapshot. They also clean up after a killed run.
         remove: Vec<String>,
     },
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Planned {
-    /// The directory whose contents it has.
+    /// The original directory that the snapshot covers.
     pub origin: PathBuf,
-    /// The path of these contents in the snapshot.
+    /// Where the contents of `origin` appear in the snapshot.
     pub place: PathBuf,
     pub create: Vec<Vec<String>>,
     pub remove: Vec<Removal>,
-    /// Places below that it does not include, with the reason.
+    /// Paths below `origin` that the snapshot does not include, each with the reason.
     pub missing: Vec<(PathBuf, String)>,
 }
 
@@ -84,7 +84,7 @@ pub enum VolumeError {
     /// A program's output has an unknown format.
     #[error("unexpected output from {program}: {what}")]
     Output { program: &'static str, what: String },
-    /// A file of this machine's own state cannot be used.
+    /// A file in the local state directory cannot be accessed.
     #[error("{what}")]
     Local { what: String, source: SysError },
     /// The record of a killed run is damaged.
@@ -96,14 +96,14 @@ pub enum VolumeError {
 }
 
 pub trait Runner {
-    /// The output of `argv`; fails if the program does.
+    /// Runs `argv` and returns its output; fails if the program does.
     fn run(&self, argv: &[&str]) -> Result<String, VolumeError>;
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct System {
     pub variables: Vec<(String, String)>,
-    /// Ends them when it is set; not used while snapshots are removed.
+    /// Stops running commands when set. Not used while snapshots are being removed.
     pub interrupt: Option<Interrupt>,
 }
 
@@ -172,14 +172,14 @@ pub fn plan(
         planned.push(one);
     }
     for one in &mut planned {
-        // Missing places only matter if a source contains them.
+        // A missing path only matters if it is inside a source.
         one.missing.retain(|(path, _)| sources.iter().any(|source| path.starts_with(source)));
     }
     Ok(planned)
 }
 
-/// Places that the job includes, but the snapshots do not. With `one_file_system`, the job does not include
-/// anything mounted below its sources, but it includes every subvolume without a mount of its own.
+/// Paths that the job includes but the snapshots do not. With `one_file_system`, the job excludes mounts
+/// below its sources, but still includes subvolumes that are not mounted separately.
 pub fn missing(planned: Vec<Planned>, mounts: &Mounts, one_file_system: bool) -> Vec<(PathBuf, String)> {
     let point = |path: &Path| mounts.of(path).map(|mount| &mount.point);
     let mut missing = Vec::new();
@@ -190,7 +190,7 @@ pub fn missing(planned: Vec<Planned>, mounts: &Mounts, one_file_system: bool) ->
     missing
 }
 
-/// `job`, adapted for the name of a snapshot.
+/// Sanitises `job` for use in a snapshot name.
 fn plain(job: &str) -> String {
     let clean = |c: char| if c.is_ascii_alphanumeric() || "._-".contains(c) { c } else { '_' };
     job.chars().map(clean).collect()
@@ -202,9 +202,9 @@ struct Record {
     removals: Vec<Removal>,
 }
 
-/// Existing snapshots. If dropped, they are removed as far as possible.
+/// Snapshots that have been created. Dropping this value removes them on a best-effort basis.
 pub struct Made<'r> {
-    /// Pairs of directories: the contents of the first are read from the second.
+    /// Pairs of an original directory and the snapshot directory to read instead.
     pub redirects: Vec<(PathBuf, PathBuf)>,
     record: PathBuf,
     removals: Vec<Removal>,
@@ -212,7 +212,7 @@ pub struct Made<'r> {
     is_removed: bool,
 }
 
-/// Removes what a killed run of the job left, according to `record`; returns the number of commands run.
+/// Removes a killed run's leftovers, as listed in `record`. Returns the number of commands run.
 pub fn clean(record: &Path, runner: &dyn Runner) -> Result<usize, VolumeError> {
     let text = match read_bounded(record, RECORD_MAX_BYTES) {
         Ok(text) => text,
@@ -226,7 +226,7 @@ pub fn clean(record: &Path, runner: &dyn Runner) -> Result<usize, VolumeError> {
     Ok(count)
 }
 
-/// Creates the snapshots in `planned`, after writing `record`, which says how to remove them.
+/// Writes the removal commands to `record`, then creates the snapshots in `planned`.
 pub fn make<'r>(
     planned: &[Planned],
     record: &Path,
@@ -244,7 +244,7 @@ pub fn make<'r>(
     let redirects = planned.iter().map(|one| (one.origin.clone(), one.place.clone())).collect();
     let made = Made { redirects, record: record.to_owned(), removals, runner: remover, is_removed: false };
     for argv in planned.iter().flat_map(|one| &one.create) {
-        // On an error `made` is dropped, which removes those already created.
+        // On an error `made` is dropped, which removes the snapshots created so far.
         runner.run(&words(argv))?;
     }
     Ok(made)
@@ -273,7 +273,7 @@ impl Drop for Made<'_> {
     }
 }
 
-/// Runs the removals that are still needed; continues after a failure, and returns the first.
+/// Runs the removals that are still needed. Continues after a failure, and returns the first error.
 fn remove_all(removals: &[Removal], runner: &dyn Runner) -> Result<usize, VolumeError> {
     let mut first = None;
     let mut count = 0;

@@ -90,7 +90,7 @@ pub fn tell(
         let down = state.replicas.iter().filter(|replica| replica.state != "ok").count() as u64;
         text.push_str(&format!("replicas {} down or behind: safe, but degraded\n", format::count(down)));
     }
-    // Cron mails all output, so without a terminal the summary is only for problems and on request.
+    // Cron mails all output, so without a terminal the summary is printed only with `--verbose`.
     if output.width.is_some() || output.verbose > 0 { output.text(&text) } else { Ok(Outcome::Done) }
 }
 
@@ -123,7 +123,7 @@ pub fn dry_run(context: &Context, task: &Task<'_>, resolved: Resolved) -> Comman
     let flushed = out.flush();
     drop(out);
     progress.finish();
-    // A failure counts, even if nobody reads the rest of the list.
+    // A failed dry run takes precedence over an output error such as a closed pipe.
     let report = result?;
     if let Some(error) = broken.or(flushed.err()) {
         return Err(Failure::output(&error));

@@ -26,12 +26,12 @@ const EXCLUDE_FILE_MAX_BYTES: u64 = 16 << 20;
 
 /// One backup to run: its job and its options.
 pub struct Task<'a> {
-    /// The job; `None` for typed paths.
+    /// `None` for paths given on the command line.
     pub job: Option<Job<'a>>,
     pub options: BackupOptions,
 }
 
-/// The jobs to run; a single `None` stands for typed paths and streams.
+/// The jobs to run; a single `None` stands for paths or a stream given on the command line.
 pub fn chosen<'a>(args: &Args, context: &'a Context) -> Result<Vec<Option<Job<'a>>>, Failure> {
     if !args.stream.program.is_empty() && args.stream.command.is_none() {
         return Err(Failure::usage("a program after -- needs --command NAME, the name of its output"));
@@ -83,7 +83,7 @@ pub fn task<'a>(args: &Args, context: &Context, job: Option<Job<'a>>) -> Result<
     Ok(Task { job, options: options(args, context, job, source)? })
 }
 
-/// The job called `source`; `None` for a path. With jobs, a plain word is never a path, but a mistake.
+/// The job called `source`, or `None` for a path. If jobs are configured, an unknown bare word is an error.
 fn named_job<'a>(source: &OsStr, context: &'a Context) -> Result<Option<Job<'a>>, Failure> {
     let is_word = |name: &&str| !name.contains('/') && !matches!(*name, "." | "..");
     let Some(name) = source.to_str().filter(is_word) else { return Ok(None) };

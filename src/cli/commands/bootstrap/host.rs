@@ -13,7 +13,7 @@ use crate::text::format;
 
 const WHICH: &str = "say which one is for this machine; `rescue` restores every host with any of them";
 
-/// The host whose configuration is wanted: `named`, the only one, this machine, or whichever is typed.
+/// Picks the lost host: `named`, else the only candidate, else this machine, else the user is asked.
 pub fn lost(
     named: Option<&str>,
     repository: &Repository,

@@ -1,4 +1,4 @@
-//! Lets a configuration from a lost machine open its repository with the key that is on this one.
+//! Points a lost machine's configuration at a passphrase file on this machine.
 
 use std::ops::Range;
 use std::path::Path;
@@ -11,8 +11,8 @@ use crate::cli::settings::model::Settings;
 use crate::store::directory_of;
 use crate::sys::file::absolute;
 
-/// Changes `text`, the configuration for `path`, so that it opens the repository at `url` with the passphrase
-/// in `file`. Leaves it as it is if it does not say which of its repositories that is.
+/// Edits `text`, the configuration to be written to `path`, to open the repository at `url` with the
+/// passphrase in `file`. Does nothing if it is unclear which configured repository `url` refers to.
 pub fn name(text: &mut String, (url, file): (&str, &Path), path: &Path, environment: &Environment) {
     let url = directory_of(url).map_or(url.to_owned(), |path| absolute(&path).to_string_lossy().into_owned());
     let file = absolute(file);
@@ -21,7 +21,7 @@ pub fn name(text: &mut String, (url, file): (&str, &Path), path: &Path, environm
         return;
     };
     let moved = (!is_there).then_some(url.as_str());
-    // A key is on a line of its own, or in a table between braces.
+    // A TOML key is either on its own line or in an inline table, so try both separators.
     for separator in ["\n", ", "] {
         let Some(changed) = change(text, &name, moved, &file.to_string_lossy(), separator) else { return };
         let opens = read(&changed).is_some_and(|settings| {
@@ -37,7 +37,8 @@ pub fn name(text: &mut String, (url, file): (&str, &Path), path: &Path, environm
     }
 }
 
-/// The name of the repository at `url`, and true; or the one that must have been there before it moved.
+/// The name of the repository at `url`, and whether the URL matched. Without a match, the default or only
+/// repository is assumed to have moved.
 fn repository_at(url: &str, settings: &Settings) -> Option<(String, bool)> {
     let all = &settings.repository;
     let there =
@@ -49,9 +50,9 @@ fn repository_at(url: &str, settings: &Settings) -> Option<(String, bool)> {
     Some((settings.defaults.repository.as_ref().or_else(only)?.clone(), false))
 }
 
-/// `text` with the passphrase file, and the address if it has `moved`, in the table of the repository `name`.
+/// Returns `text` with `passphrase_file` (and `url`, if `moved`) set for the repository `name`.
 fn change(text: &str, name: &str, moved: Option<&str>, file: &str, separator: &str) -> Option<String> {
-    // A JSON text is a valid TOML text.
+    // A JSON string is also a valid TOML string.
     let quoted = |value: &str| serde_json::to_string(value).ok();
     let document = DeTable::parse(text).ok()?;
     let table =
@@ -66,7 +67,7 @@ fn change(text: &str, name: &str, moved: Option<&str>, file: &str, separator: &s
     if let Some(moved) = moved {
         changes.push((url.span(), quoted(moved)?));
     }
-    // From the end, so that the other places stay right.
+    // Apply the edits back to front, so that the remaining offsets stay valid.
     changes.sort_by_key(|(place, _)| std::cmp::Reverse(place.start));
     let mut changed = text.to_owned();
     changes.into_iter().for_each(|(place, new)| changed.replace_range(place, &new));

@@ -1,4 +1,4 @@
-//! The rest of the work on a machine that has nothing else: secrets to give again, and the command to type.
+//! The next steps after a bootstrap: which secrets to supply again and which command to run.
 
 use std::collections::BTreeSet;
 
@@ -8,10 +8,10 @@ use crate::repo::choose::Shelf;
 use crate::repo::snapshot::host_for_key;
 use crate::text::escape::shell;
 
-/// The directory for restored files: never over files that a new machine needs to run.
+/// Suggested restore directory, so that files the new machine needs to run are not overwritten.
 const TARGET: &str = "restored";
 
-/// The command that brings back the jobs of `settings`, or of every host; then the hosts it leaves out.
+/// Returns the command that restores the jobs in `settings` (or all hosts), and the hosts it omits.
 pub fn commands(
     shelf: &Shelf,
     host: Option<&str>,
@@ -28,14 +28,14 @@ pub fn commands(
     let hosts = if hosts == all { BTreeSet::new() } else { hosts };
     let others = all.difference(&hosts).filter(|_| !hosts.is_empty()).map(|host| (*host).to_owned());
     let names: String = hosts.iter().map(|host| format!(" {}", shell(host))).collect();
-    // Where the program is not installed, it is called as it was now.
+    // Reuse `argv[0]`, because the program may not be installed.
     let program =
         std::env::args_os().next().map_or("lifeboat".into(), |name| name.to_string_lossy().into_owned());
     let command = format!("{} rescue{names} --target {TARGET}{options}", shell(&program));
     (vec![command], others.collect())
 }
 
-/// Everything that is missing, with its purpose.
+/// Lists the configured secrets and files that this machine lacks, each with its purpose.
 pub fn missing(settings: &mut Settings) -> Vec<String> {
     use SecretSource::{Command, File, Variable};
     let mut named = Vec::new();
@@ -64,7 +64,7 @@ pub fn missing(settings: &mut Settings) -> Vec<String> {
     named.into_iter().filter_map(|(source, what)| Some(format!("{}: {what}", lacking(&source)?))).collect()
 }
 
-/// The name of `source` unless it is here. Variables and commands show only when used what they give.
+/// Describes `source` if it may be missing. Variables and commands cannot be checked until used.
 fn lacking(source: &SecretSource) -> Option<String> {
     Some(match source {
         SecretSource::File(path) if path.exists() => return None,

@@ -1,4 +1,4 @@
-//! Shows people the result of a check.
+//! Human-readable output of `lifeboat check`.
 
 use std::fmt::Write as _;
 
@@ -9,7 +9,7 @@ use crate::maintain::check::report::{CheckReport, Severity};
 use crate::notify::alarm::advice;
 use crate::text::{escape, format};
 
-/// Most findings in a message, and most paths of each; the command that it names shows all.
+/// Maximum findings per notification, and paths per finding. The suggested command shows the rest.
 const ALARM_FINDINGS: usize = 5;
 
 /// Prints the result; the replicas in `away` could not be read.
@@ -83,7 +83,7 @@ pub fn tell(context: &Context, report: &CheckReport, away: &[&str]) -> CommandRe
     context.output.text(&text)
 }
 
-/// Text of the message about damage: its extent, the first findings, and what to do; empty if there is none.
+/// The notification text for damage: its extent, the first findings and advice. Empty if undamaged.
 pub fn alarm(report: &CheckReport, repository: &str) -> String {
     if report.failure() != Some(ErrorKind::Damage) {
         return String::new();

@@ -30,7 +30,7 @@ struct Available<'a> {
     snapshot: SnapshotId,
     time: Timestamp,
     bytes: u64,
-    /// Snapshots with a complete dump of it.
+    /// Number of snapshots with a complete dump of this database.
     snapshots: u64,
     command: String,
 }
@@ -42,7 +42,7 @@ impl<'a> Available<'a> {
             SnapshotName { host: Some(host.clone()), job: snapshot.job.clone(), ..SnapshotName::LATEST };
         let latest = latest.to_string();
         let mut words = vec!["lifeboat", "database", "restore", &latest, &dump.name];
-        // The files of a whole cluster have no place of their own.
+        // A base backup of a whole cluster has no default destination.
         words.extend(
             (dump.engine.as_deref() == Some("postgres-base"))
                 .then_some(["--to", "DIR"])
@@ -67,7 +67,7 @@ pub fn show(args: &RestoreArgs, opened: &Opened<'_>, context: &Context) -> Comma
     let snapshots = opened.snapshots(&[], &args.filter)?;
     opened.finish();
     let mut newest: BTreeMap<(&str, &Option<String>, &str), Available<'_>> = BTreeMap::new();
-    // The newest snapshot comes last.
+    // Snapshots are sorted oldest first, so the newest dump wins.
     for snapshot in &snapshots {
         for dump in databases_of(snapshot).filter(|dump| dump.fault.is_none()) {
             let key = (snapshot.host.as_str(), &snapshot.job, dump.name.as_str());

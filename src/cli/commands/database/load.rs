@@ -34,7 +34,7 @@ impl Secrets {
     }
 }
 
-/// Runs the commands of one action up to the first that fails. True if an earlier attempt has done it.
+/// Runs an action's commands until one fails. Returns true if an earlier attempt already did the action.
 pub fn carry_out(
     reading: &Reading<'_>,
     snapshot: &Snapshot,

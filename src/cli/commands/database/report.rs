@@ -22,10 +22,10 @@ pub struct Told<'a> {
     /// Omitted if nothing was run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub duration_seconds: Option<f64>,
-    /// True if an earlier attempt had done it.
+    /// True if an earlier attempt already completed this action.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub was_done: bool,
-    /// Why it failed.
+    /// The error message, if the action failed.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failed: Option<String>,
 }
@@ -90,7 +90,7 @@ fn not_compared<'a>(
     manifest: Option<&'a Manifest>,
     actions: &[Told<'_>],
 ) -> Vec<&'a str> {
-    // The file formats of these include a checksum.
+    // These engines' file formats have their own checksums.
     if matches!(attachment.engine.as_deref(), Some("sqlite" | "redis" | "postgres-base")) {
         return Vec::new();
     }

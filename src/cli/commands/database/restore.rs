@@ -60,7 +60,7 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
         let secrets = args.secrets(attachment)?;
         let loading = Loading { reading: &reading, snapshot: &snapshot, attachment, secrets };
         let mut failures = loading.carry_out(&actions, &mut told);
-        // Only the first action finds a server missing; later, one has died.
+        // Start a server only if the first action found none; a later failure means that the server died.
         if let Some(why) = told.first().and_then(|first| first.failed.as_deref())
             && server::start_empty(attachment.engine.as_deref().unwrap_or_default(), why, context)?
         {
@@ -89,8 +89,8 @@ struct Loading<'a> {
 }
 
 impl Loading<'_> {
-    /// Carries out all actions whose needs are done. Returns the failures if something was restored all the
-    /// same, and fails otherwise.
+    /// Runs every action whose dependencies have completed. Returns the failures as `Ok` if something was
+    /// restored despite them, and fails otherwise.
     fn carry_out(&self, actions: &[Action], told: &mut [Told<'_>]) -> Result<Vec<Failure>, Failure> {
         let mut failures = Vec::new();
         let mut done: BTreeSet<&str> = BTreeSet::new();
@@ -148,7 +148,7 @@ impl Loading<'_> {
 }
 
 impl RestoreArgs {
-    /// The snapshot and dump that were typed, if any. One word that names no snapshot is the dump's name.
+    /// The requested snapshot and dump, if any. A lone argument that is not a snapshot name names the dump.
     fn wanted(&self) -> Result<Option<(SnapshotName, Option<&str>)>, Failure> {
         let (first, second) = (self.snapshot.as_deref(), self.name.as_deref());
         let Some(first) = first else { return Ok(None) };
@@ -191,7 +191,7 @@ fn hint(attachment: &Attachment, failure: &Failure) -> Option<String> {
     if matches!(engine, "mysql" | "mariadb") && failure.message().contains(" denied") {
         let recorded = |name: &str| attachment.details.get(name).map(String::as_str);
         let socket = recorded("socket").unwrap_or("/run/mysqld/mysqld.sock");
-        // The server knows its administrator by the account that the client runs as.
+        // The server authenticates its administrator by the client's Unix account.
         let account = recorded("run_as").map_or("", |_| " --run-as root");
         return Some(format!(
             "this user may not load the dump; name an administrator, such as --to root@{socket}{account}"

@@ -1,6 +1,6 @@
-//! Finds the command that starts a database server, for a restore without one.
+//! Finds the command that starts a database server when a restore finds none running.
 //!
-//! Only a server without databases is started unasked. One with data may have been stopped for a reason.
+//! Only an empty server is started automatically. A server with data may have been stopped on purpose.
 
 use std::fs;
 use std::path::Path;
@@ -11,7 +11,7 @@ use crate::plan::build::look::PATH;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::process::is_root;
 
-/// A new cluster has `postgres` and two templates.
+/// Databases in a new cluster: `postgres` and two templates.
 const POSTGRES_OWN: usize = 3;
 /// Directories in the data directory of a new MariaDB.
 const MARIADB_OWN: [&str; 4] = ["mysql", "performance_schema", "sys", "lost+found"];
@@ -51,8 +51,8 @@ fn looked_for(message: &str) -> Option<&str> {
     Some(message.split_once("connection to server ")?.1.split_once(" failed")?.0)
 }
 
-/// Starts an empty server, if `message` says that none answers where that of Debian's packages would.
-/// Returns whether it did.
+/// Starts an empty server if `message` shows that nothing is listening where Debian's packaged server would.
+/// Returns whether a server was started.
 pub fn start_empty(engine: &str, message: &str, context: &Context) -> Result<bool, Failure> {
     if !is_root() || !NO_SERVER.iter().any(|part| message.contains(part)) {
         return Ok(false);
@@ -104,8 +104,8 @@ fn empty_mariadb() -> Option<String> {
     Some(format!("{}service mariadb start", create?))
 }
 
-/// Debian's programs manage several clusters; elsewhere there is one service. None if the server that was
-/// looked for at `place` is not one of this machine's.
+/// The command that starts PostgreSQL: per cluster on Debian, a single service elsewhere. `None` if `place`
+/// is not the address of a local server.
 fn postgres(root: &Path, place: Option<&str>) -> Option<String> {
     let names = |dir: &str| {
         let entries = fs::read_dir(root.join(dir)).into_iter().flatten().flatten();
@@ -144,7 +144,7 @@ fn postgres(root: &Path, place: Option<&str>) -> Option<String> {
     Some(format!("pg_ctlcluster {version} {name} start"))
 }
 
-/// True if a server with `settings` would answer at `place`, which is as `psql` names it.
+/// True if a server with `settings` would listen at `place`, an address as printed by `psql`.
 fn listens(settings: &str, place: &str) -> bool {
     let setting = |name: &str, default: &str| {
         let mut lines =

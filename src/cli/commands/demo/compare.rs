@@ -1,8 +1,8 @@
-//! Records trees and compares them, for the demo's own judgement.
+//! Records and compares directory trees, so that the demo can verify restores independently.
 //!
-//! It deliberately shares no code with backup and restore: an aspect that both overlook must not be
-//! overlooked here. It compares kind, contents, permissions, owner, modification time to the nanosecond,
-//! targets of links, hard links, and whether large holes are still holes.
+//! This module deliberately shares no code with backup and restore, so it catches what both overlook. It
+//! compares file type, contents, permissions, owner, modification time to the nanosecond, symlink targets,
+//! hard links, and whether large holes are preserved.
 
 use std::collections::{BTreeMap, HashMap};
 use std::fs::{self, File, Metadata};
@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 use crate::sys::meta::sparse;
 use crate::text::escape;
 
-/// Shorter holes may appear and disappear with the file system's blocks.
+/// Minimum hole size compared; smaller holes depend on the file system's block allocation.
 const HOLE_BYTES: u64 = 1 << 20;
 
 /// Every entry of a tree, by its path.
@@ -24,14 +24,15 @@ pub struct Manifest {
     pub bytes: u64,
 }
 
-/// The aspects of an entry, each with its value.
+/// An entry's properties as name-value pairs.
 type Facts = Vec<(&'static str, String)>;
 
 impl Manifest {
-    /// Reads all below `root`, or a single file; without directories' times, which any new entry changes.
+    /// Records everything below `root`, or a single file. Omits the directory `root` itself, whose time
+    /// changes with any new entry.
     pub fn of(root: &Path) -> io::Result<Self> {
         let mut manifest = Self::default();
-        // The first path, in order, of each file with several names.
+        // The first path seen for each inode, to detect hard links.
         let mut names: HashMap<(u64, u64), PathBuf> = HashMap::new();
         let mut open = vec![root.to_owned()];
         while let Some(path) = open.pop() {
@@ -39,7 +40,7 @@ impl Manifest {
             if metadata.is_dir() {
                 let children = fs::read_dir(&path)?.map(|entry| Ok(entry?.path()));
                 let mut children: Vec<PathBuf> = children.collect::<io::Result<_>>()?;
-                // The last comes first, so that files with several names are always met in the same order.
+                // Sort (in reverse, for the stack) so that hard links are always visited in the same order.
                 children.sort_by(|left, right| right.cmp(left));
                 open.append(&mut children);
                 if path == root {
@@ -62,7 +63,7 @@ impl Manifest {
         self.facts.len() as u64
     }
 
-    /// The differences to `other`, one line per entry.
+    /// The differences from `other`, one line per entry.
     pub fn differences(&self, other: &Self) -> Vec<String> {
         let mut lines = Vec::new();
         for (path, facts) in &self.facts {
@@ -93,7 +94,7 @@ fn facts(path: &Path, metadata: &Metadata) -> io::Result<Facts> {
         ("owner", format!("{}:{}", metadata.uid(), metadata.gid())),
     ];
     if metadata.is_symlink() {
-        // Not every file system can set their time.
+        // Skip the time of symlinks: not every file system can set it.
         facts.push(("where it leads", fs::read_link(path)?.display().to_string()));
     } else {
         facts.push(("time", format!("{}.{:09}", metadata.mtime(), metadata.mtime_nsec())));

@@ -88,7 +88,7 @@ pub fn change(root: &Path) -> io::Result<()> {
     let appended = root.join("accounts/anchor-00.txt");
     File::options().append(true).open(appended)?.write_all(b"one boat\n")?;
     fs::remove_file(root.join("notes/beacon-01.txt"))?;
-    // The chunks are recognised under the new name, and after the inserted lines.
+    // Shows that chunks are still deduplicated after a rename and after bytes are inserted.
     fs::rename(root.join("projects/harbour"), root.join("projects/port"))?;
     let photo = root.join(PHOTO);
     let body = fs::read(&photo)?;

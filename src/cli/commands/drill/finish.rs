@@ -27,7 +27,7 @@ pub fn tell(one: &Rehearsal, id: &str, of_repository: &Activity, context: &Conte
     activity.figures.recovery_seconds = (!one.is_sample).then_some(one.rto_seconds);
     let (outcome, recorded) = match one.verdict() {
         Verdict::Passed => (Told::Ok, Told::Ok),
-        // The data was restored, which counts as a drill; the record's figures tell the time later.
+        // The data was restored, so record a success; the recorded metrics still show the time taken.
         Verdict::ObjectiveMissed => (Told::Missed, Told::Ok),
         Verdict::Partial => (Told::Partial, Told::Partial),
         Verdict::Damage => (Told::Damage, Told::Damage),

@@ -1,4 +1,4 @@
-//! A new drill: chooses snapshots, rehearses them, and stores the signed result.
+//! Runs a new drill: selects snapshots, rehearses restoring them and stores the signed result.
 
 use std::path::{Path, PathBuf};
 use std::time::Instant;
@@ -95,7 +95,7 @@ fn drill(args: &RunArgs, context: &Context, choice: &RepositoryChoice) -> Result
     Ok(drill)
 }
 
-/// The usual directory with the most space, unless one was given.
+/// The directory to restore into: `--dir`, or else the temporary directory with the most free space.
 fn place(args: &RunArgs, context: &Context) -> PathBuf {
     let usual = [context.environment.path("TMPDIR").unwrap_or_else(|| "/tmp".into()), "/var/tmp".into()];
     let room = |dir: &PathBuf| free(dir).map_or(0, |free| free.bytes);
@@ -159,7 +159,7 @@ fn scenario(args: &RunArgs) -> Vec<String> {
     scenario
 }
 
-/// The repository `own` in the simulated scenario: with fewer replicas, or without local files.
+/// Reopens `own` for the simulated scenario: with fewer replicas, or without local cache and state.
 fn reduced(
     args: &RunArgs,
     context: &Context,
@@ -195,7 +195,8 @@ fn reduced(
     Ok(Repository::from_parts(client, config?, own.keyring().clone(), Some(&fingerprint), paths)?)
 }
 
-/// Rehearses everything; returns the repository for the evidence, and whether all processes have ended.
+/// Rehearses every subject. Returns the repository to store the evidence in, the results, and whether all
+/// child processes have exited.
 fn rehearse(
     args: &RunArgs,
     context: &Context,
@@ -229,7 +230,7 @@ fn rehearse(
         with_plans(&rehearsing, context, &subjects)
     }?;
     progress.finish();
-    // A machine without jobs of its own, such as a runner of CI, goes by what the hosts have published.
+    // A machine with no jobs of its own, such as a CI runner, uses the RPOs that the hosts published.
     let is_visitor = context.settings()?.job.is_empty() && !args.random;
     for rehearsal in &mut rehearsals {
         if !args.tool_less {

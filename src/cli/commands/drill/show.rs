@@ -1,4 +1,4 @@
-//! Past drills: lists, shows and verifies their signed records. None of it needs the repository.
+//! Lists, shows and verifies the signed records of past drills, without needing the repository.
 
 use std::path::{Path, PathBuf};
 
@@ -29,14 +29,14 @@ pub fn system() -> String {
     if title.is_empty() { std::env::consts::OS.to_owned() } else { title }
 }
 
-/// The objectives of the job, or the general ones.
+/// The job's objectives, falling back to the global objectives.
 pub fn objectives(context: &Context, job: Option<&str>) -> Objectives {
     let Ok(settings) = context.settings() else { return Objectives::default() };
     let job = job.and_then(|name| settings.job.get(name));
     job.map_or_else(|| settings.objectives.clone(), |job| job.objectives.clone())
 }
 
-/// Why a new drill of `rehearsal` is due. `plan` is the hash of what would be rehearsed today, if known.
+/// Why the rehearsal `one` is due again, if it is. `plan` is the current plan's hash, if known.
 pub fn due_now(context: &Context, drill: &Drill, one: &Rehearsal, plan: Option<&str>) -> Option<String> {
     let every = objectives(context, one.job.as_deref()).drill_every.unwrap_or(EVERY);
     let (time, tool, system) = (SystemClock.now(), env!("CARGO_PKG_VERSION"), system());

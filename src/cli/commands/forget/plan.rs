@@ -1,4 +1,4 @@
-//! Finds the selected snapshots, and decides about each.
+//! Finds the selected snapshots and decides whether to keep or forget each one.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -27,7 +27,7 @@ pub enum Wanted<'a> {
     Jobs(Vec<(&'a str, &'a JobSettings)>),
     /// The policy from the command line, for all snapshots.
     Everything,
-    /// These snapshots, regardless of any policy.
+    /// The snapshots named on the command line, regardless of any policy.
     Snapshots,
 }
 
@@ -106,7 +106,7 @@ impl GroupPlan {
     }
 }
 
-/// Decides about everything in `wanted`.
+/// Decides which of the snapshots in `wanted` to keep and which to forget.
 pub fn plan(
     args: &Args,
     wanted: &Wanted<'_>,
@@ -145,7 +145,7 @@ pub fn plan(
                 .hint(format!("did you mean {near}?")));
         }
         let expected = job.and_then(|job| job.objectives.rpo);
-        // Counts do not depend on the clock; intervals and the end of a protection do.
+        // A suspect clock matters only for intervals and expired protections, not for counts.
         let clock = clock
             .clone()
             .filter(|_| policy.has_intervals() || group.snapshots.iter().any(|one| has_expired(one.id)));
@@ -159,7 +159,7 @@ pub fn plan(
     Ok(plans)
 }
 
-/// The policy from the command line, or else the job's; the time zone and the limit can also be given alone.
+/// The command-line policy, or else the job's. Time zone and forget limit can be overridden separately.
 fn policy(typed: &RetentionSettings, job: Option<&JobSettings>) -> crate::maintain::retention::Policy {
     let mut policy = typed.policy();
     if let Some(job) = job.filter(|_| policy.is_empty()) {
@@ -173,7 +173,7 @@ fn policy(typed: &RetentionSettings, job: Option<&JobSettings>) -> crate::mainta
     policy
 }
 
-/// The snapshots with the given names. An unreadable one is only found by its whole id.
+/// Plans forgetting the named snapshots. An unreadable snapshot must be named by its full id.
 fn named(
     args: &Args,
     repository: &Repository,
@@ -187,7 +187,7 @@ fn named(
         let parsed = parse_snapshot(name).map_err(Failure::usage)?;
         let chosen = choose(client, keyring, &parsed, &filter, now);
         let found = match (chosen, SnapshotId::parse(name)) {
-            // The name may refer to an unreadable snapshot, so no older one is forgotten instead.
+            // The name may refer to an unreadable snapshot; fail rather than forget an older one by mistake.
             (Ok(Chosen { damage: Some(damage), .. }), _) => {
                 return Err(Failure::new(ErrorKind::Damage, format!("{name} is ambiguous: {damage}"))
                     .hint("name the snapshot by its id"));

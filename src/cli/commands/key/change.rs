@@ -75,7 +75,7 @@ pub fn add(args: &AddArgs, context: &Context) -> CommandResult {
     Ok(replicas::ended(context, repository.client()))
 }
 
-/// `lifeboat key remove`: revokes keys and removes their slots, once all of them are found.
+/// `lifeboat key remove`: looks up all the slots first, then revokes their keys and removes them.
 pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
     let repository = opening::changing(context, None, Role::Restorer, "removing a key slot")?;
     let (client, keyring) = (repository.client(), repository.keyring());
@@ -148,9 +148,9 @@ pub fn rotate(context: &Context) -> CommandResult {
     Ok(replicas::ended(context, client))
 }
 
-/// `lifeboat key passwd`: replaces the slot that the old passphrase opens by one for the new passphrase.
+/// `lifeboat key passwd`: replaces the old passphrase's slot with a slot for the new passphrase.
 ///
-/// Given identity files are ignored: the slot to change is the one that the passphrase opens.
+/// Identity files are ignored, because the passphrase determines which slot to change.
 pub fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     let client = store(context, &choice, false)?;

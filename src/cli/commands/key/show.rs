@@ -30,7 +30,7 @@ struct Slot {
     name: String,
     role: Option<Role>,
     label: Option<String>,
-    /// The host that it may sign as, or `*` for any.
+    /// The host that this key may sign as, or `*` for any.
     host: Option<String>,
     group: Option<String>,
     opens_with: Option<String>,
@@ -124,7 +124,7 @@ fn show(context: &Context, slots: &[Slot]) -> CommandResult {
 fn describe(client: &Client, config: &Config, slot: SlotInfo, open: Option<&Keyring>) -> Slot {
     let certificate = certificate_of(client, &config.public, &slot.name).ok();
     Slot {
-        // An unreadable slot is listed too: it exists.
+        // List the slot even if it cannot be read.
         opens_with: slot_kind(client, &slot.name).ok().flatten(),
         role: slot.parts.as_ref().map(|parts| parts.role),
         label: slot.parts.map(|parts| parts.label),
@@ -157,7 +157,7 @@ fn open_if_possible(
 /// `lifeboat key export`: writes the repository's own private keys as text, to be kept offline.
 ///
 /// This is the only command that reveals secrets. It writes them to a new file that only the owner can read,
-/// or to a pipe. On a terminal it asks first, because others may see it or scroll back.
+/// or to a pipe. On a terminal it asks first, because others may see the screen or the scrollback.
 pub fn export(args: &ExportArgs, context: &Context) -> CommandResult {
     let to_stdout = args.output == Path::new("-");
     if to_stdout && context.output.json {
@@ -199,7 +199,7 @@ pub fn export(args: &ExportArgs, context: &Context) -> CommandResult {
     })
 }
 
-/// `lifeboat key trust`: remembers the fingerprint of the current repository, if it is the typed one.
+/// `lifeboat key trust`: pins the repository's fingerprint if it matches the argument.
 pub fn trust(args: &TrustArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     let client = store(context, &choice, false)?;

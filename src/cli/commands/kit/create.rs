@@ -63,7 +63,7 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
         let contents = Contents { manifest: &manifest, key: &key, site: site.as_ref(), credentials };
         let sheets = page::page(&manifest, &name, &key, context);
         contents.write(&path, &page::without_shares(&manifest, &name, &key, context).html())?;
-        // A page from before would not say what has changed since. One with shares is the only copy of them.
+        // Regenerate an existing page, which is now stale, unless it holds the only copy of the shares.
         let is_old = manifest.sharing.is_none() && page::is_at(&path.with_extension("html"));
         Ok((args.print || !key.shares.is_empty() || is_old).then_some(sheets))
     });
@@ -98,7 +98,7 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
     Ok(if left_out.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
 }
 
-/// Refuses to write the page over a file that is not one.
+/// Refuses to overwrite a file that is not a kit's printable page.
 fn expect_free_page(args: &CreateArgs, path: &Path) -> Result<(), Failure> {
     if (args.print || args.key.shares.is_some()) && path.exists() && !page::is_at(path) {
         return Err(Failure::usage(format!("{} exists, and is not the page of a kit", escape::path(path)))
@@ -107,7 +107,7 @@ fn expect_free_page(args: &CreateArgs, path: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Names the jobs that this kit does not bring back, and the keys of earlier kits.
+/// Warns about jobs that this kit does not cover, and about earlier kits whose keys still work.
 fn warn(
     manifest: &Manifest,
     has_new_key: bool,
@@ -148,7 +148,7 @@ fn tell(
     context.output.text(&text)
 }
 
-/// The configuration and the files beside it, as in the repository; none without a configuration file.
+/// Publishes and returns the configuration and its related files; `None` without a configuration file.
 fn site(
     repository: &Repository,
     choice: &RepositoryChoice,
@@ -165,14 +165,14 @@ fn site(
     Ok(Some(files))
 }
 
-/// A directory as an absolute path, for use on other machines.
+/// Makes a directory URL absolute, for use on other machines.
 fn absolute(url: &str) -> String {
     let path = directory_of(url).and_then(|path| std::path::absolute(path).ok());
     path.map_or_else(|| url.to_owned(), |path| path.to_string_lossy().into_owned())
 }
 
-/// The access keys of the buckets as an AWS credentials file, encrypted with the kit's passphrase. If the key
-/// of an earlier kit is kept without its passphrase, so are the credentials encrypted with it.
+/// The buckets' access keys as an AWS credentials file, encrypted with the kit's passphrase. If an earlier
+/// kit's key is reused and its passphrase is unknown, that kit's credentials are copied unchanged.
 fn credentials(
     choice: &RepositoryChoice,
     key: &KitKey,

@@ -23,19 +23,20 @@ use crate::sys::file::read_bounded;
 
 /// The passphrase that opens a kit, and its key slot.
 pub struct KitKey {
-    /// Unknown if the key of an earlier kit is kept, and was not inside it.
+    /// `None` if the key is reused from an earlier kit whose archive did not contain the passphrase.
     pub passphrase: Option<SecretText>,
     pub slot: String,
     pub is_new: bool,
-    /// True if the archive contains it.
+    /// True if the archive contains the passphrase.
     pub is_inside: bool,
     pub sharing: Option<Sharing>,
-    /// To be printed; none if they were printed before.
+    /// The shares to print; empty if they were printed for an earlier kit.
     pub shares: Vec<SecretText>,
 }
 
 impl KitKey {
-    /// The requested key; else that of the kit to be updated, the `typed` passphrase, or a new one.
+    /// Picks the key, in order of preference: as requested by `args`, from the kit being updated, the `typed`
+    /// passphrase, or a new passphrase.
     pub fn make(
         args: &KeyArgs,
         before: Option<&Archive>,
@@ -99,7 +100,7 @@ impl KitKey {
         })
     }
 
-    /// Removes the slot again, because no kit was created.
+    /// Removes the newly added slot after creating the kit has failed.
     pub fn take_back(&self, repository: &Repository, failure: Failure) -> Failure {
         if !self.is_new {
             return failure;
@@ -111,7 +112,7 @@ impl KitKey {
     }
 }
 
-/// The passphrase of the repository, if only a passphrase opens it. This asks for it once.
+/// The repository's passphrase, unless identity files are given. Cached in `choice` to prompt only once.
 pub fn of_repository(choice: &mut RepositoryChoice) -> Result<Option<SecretText>, Failure> {
     if !choice.identity_files.is_empty() {
         return Ok(None);
@@ -122,7 +123,7 @@ pub fn of_repository(choice: &mut RepositoryChoice) -> Result<Option<SecretText>
     Ok(Some(passphrase))
 }
 
-/// The passphrase of the kit unpacked in `dir`: from there, the options, shares, or the terminal.
+/// The passphrase of the kit unpacked in `dir`, taken from the options, the kit, shares or the terminal.
 pub fn of_kit(
     dir: &Path,
     sharing: Option<Sharing>,
@@ -150,7 +151,7 @@ pub fn of_kit(
     }
 }
 
-/// The shares of a file. Each begins on a new line, and may continue on the next, as it is printed.
+/// Parses a file of shares. Each starts on a new line and may wrap onto the next, as on the printed page.
 fn shares_in(text: &str) -> Result<Vec<TypedShare>, Failure> {
     let mut lines = text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty());
     let mut shares = Vec::new();
@@ -166,7 +167,7 @@ fn refused(error: ShareError) -> Failure {
     Failure::new(ErrorKind::Key, error.to_string())
 }
 
-/// Asks for the shares one after the other, and again after a mistyped one.
+/// Prompts for each share in turn, asking again after a typo.
 fn ask_shares(needed: u8, mut shares: Vec<TypedShare>) -> Result<SecretText, Failure> {
     while shares.len() < usize::from(needed) {
         let prompt = format!("Share {} of {needed}: ", shares.len() + 1);

@@ -54,14 +54,14 @@ pub fn run(args: &OpenArgs, context: &Context) -> CommandResult {
     opened
 }
 
-/// The directory of the program, if that is a kit.
+/// The program's directory if it holds a kit, otherwise the default kit directory.
 fn own_dir() -> PathBuf {
     let program = std::env::current_exe().ok();
     let beside = program.and_then(|program| Some(program.parent()?.to_owned()));
     beside.filter(|dir| dir.join(MANIFEST).exists()).unwrap_or_else(|| FOLDER.into())
 }
 
-/// The manifest of the kit in `dir`; with --repo, the printed page is enough, without the archive.
+/// The manifest of the kit in `dir`. With `--repo` it may be missing, so the printed page alone suffices.
 pub fn manifest(dir: &Path, context: &Context) -> Result<Manifest, Failure> {
     let path = dir.join(MANIFEST);
     let urls = context.global.repo.clone().map(|url| vec![url]);
@@ -77,7 +77,7 @@ pub fn manifest(dir: &Path, context: &Context) -> Result<Manifest, Failure> {
     Ok(Manifest { urls: urls.unwrap_or_else(|| manifest.urls.clone()), ..manifest })
 }
 
-/// Calls `work` with the first store of the repository that answers, and the kit's passphrase.
+/// Runs `work` against the repository's first reachable store, using the kit's passphrase.
 pub fn at_one_of<T>(
     manifest: &Manifest,
     dir: &Path,
@@ -104,7 +104,7 @@ pub fn at_one_of<T>(
             result => return result,
         }
     }
-    // The usual advice is to create a repository, which helps nobody who has lost a machine.
+    // Drop the usual advice to create a repository: it does not help someone who has lost a machine.
     if last.kind() == ErrorKind::NoRepository && last.message().contains("`lifeboat init`") {
         last = Failure::new(last.kind(), format!("there is no repository at {}", manifest.urls.join(", ")));
     }
@@ -114,7 +114,7 @@ pub fn at_one_of<T>(
     Err(last)
 }
 
-/// Writes the access key of the buckets to the file in which every AWS tool looks for it.
+/// Decrypts the buckets' access keys into `~/.aws/credentials`, where AWS tools look for them.
 fn unseal(dir: &Path, passphrase: &SecretText, context: &Context) -> Result<(), Failure> {
     let sealed = dir.join(CREDENTIALS);
     let Some(home) = context.environment.path("HOME").filter(|_| sealed.exists()) else { return Ok(()) };

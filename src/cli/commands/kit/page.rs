@@ -1,4 +1,4 @@
-//! The page to print: what to type first, then everything that people look up when nothing works.
+//! The kit's printable page: the first commands to type, then reference information for a disaster.
 
 use std::path::Path;
 
@@ -18,9 +18,9 @@ use crate::text::escape::shell;
 use crate::text::report::{Body, Report};
 use crate::text::{format, html};
 
-/// Space to write.
+/// A blank to fill in by hand.
 const BLANK: &str = "........................................";
-/// Smallest side of a QR code, in pixels: about 5 cm on paper.
+/// Minimum side length of a QR code, in pixels: about 5 cm on paper.
 const CODE_PIXELS: u32 = 200;
 
 /// The damage that a stolen kit can do, and how to prevent it.
@@ -130,7 +130,7 @@ fn add_site(report: &mut Report, context: &Context) {
 fn add_share(report: &mut Report, manifest: &Manifest, (number, share): (usize, &SecretText)) {
     let Some(sharing) = manifest.sharing else { return };
     let (needed, total) = (sharing.needed, sharing.total);
-    // Upper case makes a smaller code, and is accepted too.
+    // Upper case gives a smaller QR code, and the share parser accepts it too.
     let code = QrCode::new(share.expose().to_ascii_uppercase());
     // Inside HTML, the XML declaration must be removed.
     let drawing = code.map(|code| {
@@ -145,7 +145,7 @@ fn add_share(report: &mut Report, manifest: &Manifest, (number, share): (usize, 
     report.sheet(
         format!("Share {number} of {total} of the key to the backups of {}", manifest.host),
         Body::Drawing {
-            // A text of this length always fits a code.
+            // A share always fits in a QR code.
             html: format!("{}<pre class=\"big\">{}</pre>", drawing.unwrap_or_default(), spelled.join("\n")),
             text: format!(
                 "Any {needed} of the {total} shares open all backups; one alone opens nothing. Keep it apart \

@@ -32,7 +32,7 @@ use crate::sys::error::SysError;
 use crate::sys::file::atomic_write;
 use crate::text::{escape, format};
 
-/// Longest output of the tested program.
+/// Maximum output captured from the program under test.
 const OUTPUT_MAX_BYTES: usize = 16 << 20;
 
 /// The document with the schema `lifeboat.kit-test/1`.
@@ -45,7 +45,7 @@ struct Document {
 
 #[derive(Serialize, Deserialize)]
 struct ReadFile {
-    /// Its host and job, in words.
+    /// The host and job, in human-readable form.
     job: String,
     file: String,
     bytes: u64,
@@ -93,7 +93,7 @@ fn in_sandbox(archive: &Path, args: &TestArgs, context: &Context) -> Result<Docu
         })?;
     let problems = opened["problems"].as_array().into_iter().flatten().filter_map(Value::as_str);
     document.problems.extend(problems.map(str::to_owned));
-    // The kit knows only the jobs that there were when it was made.
+    // The kit knows only the jobs that existed when it was made.
     if let (Some(kit), Ok(settings)) = (Archive::read(archive)?, context.settings()) {
         let only = context.global.repo.as_deref().filter(|name| settings.repository.contains_key(*name));
         for (job, repository) in kit.manifest.jobs_elsewhere(settings) {
@@ -129,7 +129,7 @@ fn ask(words: &[&str], dir: &Path, home: &Path, context: &Context) -> Result<Val
     }
 }
 
-/// Reads a file of the newest snapshot of each job.
+/// Reads one file from the newest snapshot of each job.
 fn read_each(context: &Context) -> Result<Document, Failure> {
     let opened = Opened::new(context, Role::Restorer, "reading files")?;
     let mut document = Document { schema: "lifeboat.kit-test/1".into(), ..Document::default() };
@@ -148,7 +148,7 @@ fn read_each(context: &Context) -> Result<Document, Failure> {
     Ok(document)
 }
 
-/// The first file that is not empty, with its length, after it was read.
+/// Reads the first non-empty file and returns its path and size.
 fn read_one(opened: &Opened<'_>, snapshot: &Snapshot) -> Result<Option<(String, u64)>, Failure> {
     let (reading, root) = (opened.reading()?, path_of(None)?);
     let mut found: Option<Row> = None;
@@ -158,7 +158,7 @@ fn read_one(opened: &Opened<'_>, snapshot: &Snapshot) -> Result<Option<(String, 
             return Ok(());
         }
         found = Some(row);
-        // One file is enough.
+        // Abort the listing: one file is enough.
         Err(BrowseError::Output(io::ErrorKind::Other.into()))
     };
     match ls::list(&reading, snapshot, &root, true, &mut see) {

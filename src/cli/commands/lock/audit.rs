@@ -17,7 +17,7 @@ use crate::maintain::lock::{self, LockError, Place, protect};
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
-/// Most objects listed by name.
+/// Maximum number of objects listed by name.
 const SHOWN: usize = 10;
 const WITHIN_DEFAULT: Duration = Duration::from_secs(7 * 86_400);
 
@@ -42,7 +42,7 @@ pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> Comm
     let (locking, left_out) =
         (audits.iter().filter(|audit| audit.is_locking), places.len() < choice.urls().count());
     let snapshots = locking.clone().flat_map(|audit| &audit.snapshots);
-    // An object without a lock counts as ending now.
+    // An unlocked object is treated as expiring now.
     let expiry = |one: &SnapshotCover| one.until.map_or_else(|| SystemClock.now().seconds, |at| at.seconds);
     activity.figures.lock_expiry = snapshots.map(expiry).min();
     let is_met = locking.clone().next().is_some() && locking.clone().all(PlaceAudit::is_met);
@@ -72,8 +72,8 @@ pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> Comm
     })
 }
 
-/// A week, but less if regularly renewed locks would otherwise be reported: they can have as little as half
-/// of `lock-for` left, minus the time between two renewals.
+/// The default for `--within`: a week, or less if that would flag regularly renewed locks. Such locks can
+/// have as little as half of `lock-for` left, minus the renewal interval.
 fn within_default(places: &[Place]) -> Duration {
     let renewals = places.iter().filter_map(|place| Some(place.policy()?.renew_below / 2));
     renewals.min().map_or(WITHIN_DEFAULT, |half| half.min(WITHIN_DEFAULT))
@@ -93,7 +93,7 @@ fn audit_one(
     Ok(audit)
 }
 
-/// The gaps in a store's protection, in a few lines; nothing if there are none, or if it need not lock.
+/// Summarises the gaps in a store's protection. Empty if there are none or the store is not meant to lock.
 fn shortfall(audit: &PlaceAudit, within: Duration) -> String {
     if !audit.is_locking || audit.is_met() {
         return String::new();
@@ -175,7 +175,7 @@ fn tell_objects(audit: &PlaceAudit, text: &mut String) {
     }
 }
 
-/// Advice: renewing only helps objects that are due, and no lock can be longer than `lock-for`.
+/// Suggests fixes. Renewing helps only objects that are due, and no lock lasts longer than `lock-for`.
 fn advice(audit: &PlaceAudit, within: Duration) -> Vec<String> {
     let mut lines = Vec::new();
     let (Some(lock_for), Some(renew)) = (audit.lock_for_seconds, audit.renew_below_seconds) else {

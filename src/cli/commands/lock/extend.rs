@@ -73,8 +73,8 @@ pub fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandR
     Ok(if failed { Outcome::Told(ErrorKind::Objective) } else { Outcome::Done })
 }
 
-/// The packs that protected snapshots need: the exact ones if trees can be read, otherwise all that the
-/// index refers to. Also returns the snapshots that could unexpectedly not be read.
+/// The packs that protected snapshots need: the exact set if trees can be read, otherwise every pack in the
+/// index. Also returns the snapshots that were unexpectedly unreadable.
 fn needed_packs(
     args: &ExtendArgs,
     repository: &IndexedRepository,
@@ -88,7 +88,7 @@ fn needed_packs(
     References::of(repository, protected, renewing)?.to_lock(repository)
 }
 
-/// The objects whose locks are not as required: their number in each store, and the first of them.
+/// Summarises the locking failures: for each store, the count and the first failure.
 fn shortfall(unreadable: &[Trouble], rows: &[Row]) -> String {
     let of_rows = rows.iter().map(|row| (row.name.as_deref().unwrap_or(&row.location), &row.failures[..]));
     let all = of_rows.chain([("snapshots that cannot be read completely", unreadable)]);
@@ -112,7 +112,7 @@ fn tell_unreadable(context: &Context, unreadable: &[Trouble]) {
     }
 }
 
-/// The selected objects.
+/// Age limits for the snapshots and evidence whose locks are renewed.
 #[derive(Clone, Copy)]
 struct Wanted {
     window: Duration,

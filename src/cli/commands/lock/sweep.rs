@@ -90,8 +90,8 @@ fn sweep_one(
     })
 }
 
-/// Explains why versions are kept: an overwritten object, deleted evidence or a deleted runbook may be an
-/// attack, and the hidden version is the good one.
+/// Explains why versions are kept: an overwritten object, or deleted evidence or runbooks, may indicate an
+/// attack, in which case the hidden version is the good one.
 fn tell_kept(context: &Context, keys: &[String], what: &str) {
     const SHOWN: usize = 10;
     for key in keys.iter().take(SHOWN) {

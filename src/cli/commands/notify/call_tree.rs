@@ -67,7 +67,7 @@ pub fn run(args: &CallTreeArgs, context: &Context) -> CommandResult {
     let answers: Vec<Answered> =
         events.iter().zip(&entries).map(|((contact, id), entry)| answered(contact, id, entry)).collect();
     for (_, id) in &events {
-        // The drill is over: no message of it may go out later or stay open.
+        // The drill is over, so cancel its pending messages and resolve its events.
         notifier.drop_pending(id)?;
         notifier.outbox.change(id, |entry| entry.resolved = Some(id.clone()))?;
     }
@@ -79,7 +79,7 @@ pub fn run(args: &CallTreeArgs, context: &Context) -> CommandResult {
     }
 }
 
-/// The contacts in all names, each once.
+/// Expands the named contacts and groups into a list without duplicates.
 fn contacts(args: &CallTreeArgs, notifications: &Notifications) -> Result<Vec<String>, Failure> {
     let mut contacts: Vec<String> = Vec::new();
     for name in &args.names {

@@ -64,7 +64,7 @@ pub fn run(args: &TestArgs, context: &Context) -> CommandResult {
             table.row([one.channel.clone(), contact, if one.ok { "ok" } else { "failed" }.into(), said]);
         }
         context.output.table(&table)?;
-        // A narrow table truncates the errors.
+        // Repeat the errors in full, because a narrow table truncates them.
         for one in tried.iter().filter(|one| !one.ok) {
             let said = one.said.as_deref().unwrap_or_default();
             context.output.warn(&escape::text(&format!("{}: {said}", one.channel)));
@@ -126,7 +126,7 @@ fn attempt(
     let person = contact.map(|(_, contact)| contact);
     let audience = person.map_or(channel.audience, |contact| contact.audience);
     let zone = person.map(|contact| contact.zone).unwrap_or_default();
-    // A service that tracks incidents can only be tested with an incident, which is closed at once.
+    // An incident service can only be tested by opening an incident, so resolve it immediately.
     let actions: &[Action] =
         if channel.kind.has_incidents() { &[Action::Trigger, Action::Resolve] } else { &[Action::Notice] };
     let secrets = CliSecrets::of(context);

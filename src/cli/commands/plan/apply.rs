@@ -41,7 +41,7 @@ pub fn run(args: &ApplyArgs, context: &Context) -> CommandResult {
     })
 }
 
-/// Whether `path` is a plan file written by people, rather than a built plan.
+/// Whether `path` is a hand-written plan file rather than a built plan.
 fn is_plan_file(path: &Path) -> bool {
     path.is_file() && path.extension().is_some_and(|end| end == "toml")
 }
@@ -130,7 +130,7 @@ fn options(args: &ApplyArgs) -> Options {
     }
 }
 
-/// Local directories that the restore depends on: those of the repository, and lifeboat's own.
+/// Local directories that the restore depends on: the repository, and Lifeboat's state and cache.
 pub fn holds(choice: Option<&RepositoryChoice>, context: &Context) -> Result<Vec<PathBuf>, Failure> {
     let urls = choice.into_iter().flat_map(RepositoryChoice::urls);
     let mut holds: Vec<PathBuf> =

@@ -44,7 +44,7 @@ pub fn run(args: &BuildArgs, context: &Context) -> CommandResult {
     })
 }
 
-/// The plan for the plan file at `path`: that of an interrupted run, or a new one.
+/// Builds the plan file at `path`, or reuses the plan of an interrupted run of that file.
 pub fn of_file(path: &Path, restart: bool, context: &Context) -> Result<Plan, Failure> {
     let (source, file) = read(path, context)?;
     let state_dir = context.state_dir()?;

@@ -24,7 +24,7 @@ pub fn run(args: &InitArgs, context: &Context) -> CommandResult {
     let reading = Reading { repository: &indexed, monitor: &Silent, interrupt, threads: 1 };
     let snapshot = choosing::choose(context, &reading, &args.snapshot, &args.filter)?;
     let name = args.name.clone().unwrap_or_else(|| snapshot::host_for_key(&snapshot.host));
-    // With `latest`, the plan restores the newest snapshot when it is built; otherwise this very snapshot.
+    // `latest` stays symbolic and is resolved at build time; any other name is pinned to this snapshot.
     let named = match args.snapshot.base {
         Base::Latest if args.snapshot.back == 0 => {
             let (host, job) = (Some(host_of(&snapshot)), snapshot.job.clone());

@@ -1,4 +1,4 @@
-//! The person who applies a plan: gets warnings on standard error, and questions on the terminal.
+//! Interaction with the operator of a plan: warnings on standard error, prompts on the terminal.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -15,16 +15,16 @@ use crate::plan::artefact::Step;
 use crate::sys::terminal;
 use crate::text::{escape, format};
 
-/// How often a name may be mistyped.
+/// Attempts allowed for typing a name to confirm.
 const TRIES: usize = 3;
 
 /// The person at the terminal, if any.
 pub struct People {
     output: Output,
     secrets: Vec<(String, PathBuf)>,
-    /// Held while a question is asked, so that there is only one at a time.
+    /// Held while prompting, so that prompts do not overlap.
     asking: Mutex<()>,
-    /// Failures shown so far. A rescue applies its plan in parts, and meets the same failure in each.
+    /// Failures already shown. A rescue applies its plan in parts and would repeat a failure in each part.
     failures: Mutex<BTreeSet<String>>,
 }
 

@@ -24,7 +24,7 @@ use crate::text::{escape, format};
 /// Position of the `T` in a run's id: `20260412T031500Z-5be1c9d0`.
 const DATE_LEN: usize = 8;
 
-/// The text as the id of a run, if it looks like one: a plan's id has no `T`.
+/// Returns `name` if it looks like a run id. Plan ids never contain a `T`.
 pub fn id_of(name: &Path) -> Option<&str> {
     let text = name.to_str()?;
     let (date, rest) = text.split_at_checked(DATE_LEN)?;
@@ -174,7 +174,7 @@ pub fn verify(name: &str, context: &Context) -> CommandResult {
     Ok(if holds { Outcome::Done } else { Outcome::Told(ErrorKind::Damage) })
 }
 
-/// The only run whose id starts with `name`, on this machine or else in the repository.
+/// Expands the prefix `name` to a unique run id, searching this machine and then the repository.
 fn whole(name: &str, context: &Context, state_dir: &Path) -> Result<String, Failure> {
     let here = keep::runs(state_dir)?;
     let run = |path: &Path| path.file_stem()?.to_str()?.strip_prefix("run-").map(str::to_owned);

@@ -1,4 +1,4 @@
-//! `lifeboat plan show`, `diff` and `verify`: show a plan, compare two, and check that one still fits.
+//! `lifeboat plan show`, `diff` and `verify`: show a plan, compare plans, check that a plan is still valid.
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;

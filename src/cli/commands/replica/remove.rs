@@ -1,4 +1,4 @@
-//! `lifeboat replica remove`: shows what the others contain without a replica, before it is removed.
+//! `lifeboat replica remove`: checks that the other replicas have everything before one is removed.
 
 use std::collections::BTreeSet;
 
@@ -76,7 +76,7 @@ pub fn run(args: &RemoveArgs, context: &Context) -> CommandResult {
     Ok(if only_here.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Damage) })
 }
 
-/// The error if the replica `name` cannot be read: it may have the last copy of something.
+/// The error for an unreadable replica, which may hold the last copy of an object.
 fn unreadable(name: &str) -> Failure {
     let message = format!("{name} cannot be read, and may have the only copy of something: connect it first");
     Failure::new(ErrorKind::Failed, message).hint(
@@ -89,7 +89,7 @@ fn counted(keys: &[String]) -> String {
     format::counted(keys.len() as u64, "object is", "objects are")
 }
 
-/// Objects of the replica number `at` that none of the others has, except garbage.
+/// Objects that only the replica at index `at` has, excluding garbage.
 fn only_at(comparison: &Comparison, at: usize, client: &Client) -> Result<Vec<String>, Failure> {
     let set = replicas::set_of(client)?;
     let garbage = comparison.replicas[at].garbage.iter();
@@ -106,7 +106,7 @@ fn only_at(comparison: &Comparison, at: usize, client: &Client) -> Result<Vec<St
     let member = &set.members()[at];
     let store = member.store().ok_or_else(|| unreadable(&member.spec.name))?;
     let own = Client::new(store)?.list("")?;
-    // Objects that are only waiting to be deleted here are not needed.
+    // Ignore objects that are queued for deletion on this replica.
     Ok(own
         .into_iter()
         .filter(|meta| !elsewhere.contains(&meta.key) && !member.queue.hides(&meta.key))

@@ -17,7 +17,7 @@ use crate::store::replicas::status::ReplicaState;
 use crate::text::table::Table;
 use crate::text::{escape, format};
 
-/// Most objects of a kind listed for people.
+/// Maximum number of objects listed per category in text output.
 const NAMED: usize = 5;
 
 pub fn list(context: &Context) -> CommandResult {
@@ -139,7 +139,7 @@ pub fn compare(context: &Context, client: &Client, is_deep: bool) -> Result<Comp
     Ok(compared)
 }
 
-/// The outcome of a command that finds these differences.
+/// Maps a comparison to the command's outcome.
 pub fn outcome(comparison: &Comparison) -> Outcome {
     if comparison.replicas.iter().any(Compared::is_damaged) {
         Outcome::Told(ErrorKind::Damage)
@@ -150,7 +150,7 @@ pub fn outcome(comparison: &Comparison) -> Outcome {
     }
 }
 
-/// The state of a replica, from the set's `state` and from its own listing in `one`.
+/// A replica's state in one word: the set's `state`, corrected by the comparison result `one`.
 fn word(state: &'static str, one: &Compared) -> &'static str {
     match state {
         _ if !one.is_reachable => "down",
@@ -179,7 +179,7 @@ fn show(context: &Context, states: &[ReplicaState], compared: &[Compared]) -> Co
     context.output.table(&table)
 }
 
-/// The differences, for people, and what to do about them.
+/// A human-readable summary of the differences, with advice.
 pub fn told(comparison: &Comparison) -> String {
     let mut text = String::new();
     let away: Vec<&str> =

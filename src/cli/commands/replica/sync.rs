@@ -1,4 +1,4 @@
-//! `lifeboat replica sync`: makes replicas equal, whatever the cause of the differences.
+//! `lifeboat replica sync`: brings replicas back in sync, whatever caused them to differ.
 
 use std::collections::{BTreeSet, HashMap};
 
@@ -25,31 +25,31 @@ use crate::store::key::Key;
 use crate::store::replicas::{Filled, Filling};
 use crate::text::{escape, format};
 
-/// The work done at one replica.
+/// The result of syncing one replica.
 #[derive(Serialize)]
 struct Synced {
     name: String,
-    /// True if it now has everything.
+    /// True if the replica now has every object.
     is_complete: bool,
     copied_objects: u64,
     copied_bytes: u64,
-    /// Copied from the only copy within reach, which nothing has confirmed.
+    /// Objects copied, unverified, from the only reachable copy.
     uncompared_objects: u64,
     deleted_objects: u64,
-    /// Objects that it still lacks.
+    /// Objects that the replica still lacks.
     left_objects: u64,
     /// The first few failures.
     failures: Vec<String>,
 }
 
-/// An object whose copies were not changed.
+/// An object that could not be repaired.
 #[derive(Serialize)]
 struct Unrepaired {
     key: String,
     why: &'static str,
 }
 
-/// The numbers of copies that were read, by result.
+/// The damaged objects found by `--deep`, split by whether they were repaired.
 #[derive(Default)]
 struct Healed {
     repaired: Vec<String>,
@@ -68,7 +68,7 @@ pub fn run(args: &SyncArgs, context: &Context, figures: &mut Figures) -> Command
     }
     let client = replicas::open_all(context, &choice, &|name| args.names.iter().any(|one| one == name))?;
     replicas::meet(&client, &args.names);
-    // First, so that nothing brings them back.
+    // Replay key slot removals first, so that the sync cannot copy removed slots back.
     for slot in removal::repeat(&client)? {
         context.output.note(&format!(
             "key slot {} was removed before, and a replica still had it",
@@ -78,7 +78,7 @@ pub fn run(args: &SyncArgs, context: &Context, figures: &mut Figures) -> Command
     let mut synced = sync(args, context, &client)?;
     let healed = if args.deep { heal(context)? } else { Healed::default() };
     if !healed.repaired.is_empty() && synced.iter().any(|one| !one.is_complete) {
-        // Where copies differed, the right one is known now.
+        // Sync again, now that differing copies have been repaired.
         let before = std::mem::replace(&mut synced, sync(args, context, &client)?);
         for (one, before) in synced.iter_mut().zip(before) {
             one.copied_objects += before.copied_objects;
@@ -103,7 +103,7 @@ pub fn run(args: &SyncArgs, context: &Context, figures: &mut Figures) -> Command
             unrepaired: &healed.unrepaired,
         })?;
     } else {
-        // A warning names the others.
+        // Unreachable replicas are reported in a warning instead.
         let away = replicas::unreachable(&client);
         let reached: Vec<&Synced> =
             synced.iter().filter(|one| away.iter().all(|other| other.name != one.name)).collect();
@@ -129,7 +129,7 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
     let asked = from.flat_map(|one| one.extra.iter().chain(&one.unjudged));
     let also: BTreeSet<String> =
         compared.replicas.iter().flat_map(|one| &one.missing).chain(asked).cloned().collect();
-    // These may be the last copies of what the others have lost.
+    // Extra objects that are not copied may be the last copies of data that the other replicas lost.
     let is_sure = compared.extra().difference(&also).all(|key| !minority::holds_data(key));
     if !is_sure {
         context
@@ -215,7 +215,7 @@ fn heal(context: &Context) -> Result<Healed, Failure> {
     Ok(healed)
 }
 
-/// The contents of `key` in those of its spare copies that are intact.
+/// The contents of `key` according to each of its intact spare copies.
 fn spares(client: &Client, key: &Key) -> Vec<Bytes> {
     let mut found = Vec::new();
     if let Some(name) = (spare::VOUCHING.spare_of)(key) {
@@ -227,7 +227,7 @@ fn spares(client: &Client, key: &Key) -> Vec<Bytes> {
     found
 }
 
-/// Replaces all other copies with a good one: one that verifies, or else the one that most replicas have.
+/// Overwrites bad copies of `key` with a verified copy, or with the majority's if unverifiable.
 fn heal_one(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> Result<(), &'static str> {
     let max = limits::PACK_MAX_BYTES;
     let mut copies: Vec<Bytes> = Vec::new();
@@ -245,7 +245,7 @@ fn heal_one(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> Re
         .collect();
     let votes = |body: &Bytes| copies.iter().filter(|other| *other == body).count();
     let chosen = match good.first() {
-        // After racing writes, several copies may verify: the one that a majority has was chosen.
+        // After racing writes, several copies may verify; the copy held by a majority won the race.
         Some(first) => match good.iter().find(|body| votes(body) * 2 > total) {
             Some(most) => most,
             None if good.iter().all(|body| body == first) => first,

@@ -1,4 +1,4 @@
-//! Databases that an earlier rescue has loaded. People may use them by now: they are compared, never written.
+//! Databases loaded by an earlier rescue. They may be in use by now, so they are only compared.
 
 use std::collections::BTreeSet;
 
@@ -19,11 +19,11 @@ use crate::repo::snapshot::{self, Snapshot};
 use crate::system::database::restore::{Target, actions};
 use crate::text::escape::shell;
 
-/// A part of the message of a load that would have to replace databases.
+/// Substring of the error from a load that would have to replace existing databases.
 const EXISTS: &str = "these databases already exist:";
-/// The beginning of the finding about them.
+/// Prefix of the finding for a dump whose databases already exist.
 pub const OCCUPIED: &str = "this dump was not loaded, because the server already has";
-/// The beginning of every finding about a database that an earlier rescue has loaded.
+/// Prefix of every finding about a database loaded by an earlier rescue.
 pub const BEFORE: &str = "it was loaded before";
 /// Precedes the command in a finding about databases that are gone.
 pub const LOAD: &str = "; to load: ";
@@ -35,12 +35,12 @@ struct Again {
     missing: Vec<String>,
     /// Whether a table is missing.
     lacks: bool,
-    /// Whether its rows were compared, not only counted.
+    /// Whether the rows were compared rather than just counted.
     has_rows: bool,
     rows: u64,
 }
 
-/// Compares the databases of `host` that an earlier rescue has loaded, and corrects its results.
+/// Compares the databases that an earlier rescue loaded, and updates the results of `host`.
 pub fn compare(host: &mut Host, context: &Context, indexed: &IndexedRepository) -> Result<(), Failure> {
     let known = loaded(&context.state_dir()?);
     let repository = indexed.repository();
@@ -74,7 +74,7 @@ pub fn compare(host: &mut Host, context: &Context, indexed: &IndexedRepository) 
             continue;
         }
         if again.lacks {
-            // People may have deleted it, or it was lost: only they can tell.
+            // Only the users know whether the table was dropped on purpose or lost.
             finding.verdict = Verdict::Partial;
             finding.why = format!("{BEFORE}, and a table of the dump is gone by now; it stays as it is");
             continue;
@@ -82,7 +82,7 @@ pub fn compare(host: &mut Host, context: &Context, indexed: &IndexedRepository) 
         job.findings.retain(|finding| !is_of(finding, &check));
         job.not_compared.retain(|what| *what != check);
         if again.differs {
-            // It was complete when it was loaded.
+            // The database was complete when loaded, so the differences are later changes.
             job.leave(check);
             continue;
         }
@@ -106,7 +106,7 @@ fn is_of(finding: &Finding, check: &str) -> bool {
     finding.check == check && finding.why.contains(EXISTS)
 }
 
-/// The dumps of `host` whose databases are completely in their servers.
+/// The dumps of `host` that have been loaded completely.
 pub fn loaded_of(host: &Host) -> BTreeSet<Loading> {
     let mut all = placed(host);
     all.retain(|(id, name)| {
@@ -117,7 +117,7 @@ pub fn loaded_of(host: &Host) -> BTreeSet<Loading> {
     all
 }
 
-/// The dumps in the plan of `host` that are put into place when they are complete.
+/// The dumps in the plan of `host` that are moved into place once fully loaded.
 fn placed(host: &Host) -> BTreeSet<Loading> {
     let steps = host.plan.iter().flat_map(|plan| &plan.content.steps);
     let last = steps.filter(|step| step.id.contains(":place:"));

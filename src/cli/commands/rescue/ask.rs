@@ -21,17 +21,17 @@ use crate::sys::file::absolute;
 use crate::sys::terminal;
 use crate::text::escape;
 
-/// The answers.
+/// The scope and target of a rescue, from the arguments or the prompts.
 pub struct Asked {
     pub shelf: Shelf,
     /// Jobs without a backup.
     pub missing: Vec<Missing>,
-    /// The names as typed; all if empty.
+    /// The requested hosts and jobs; empty means all.
     pub names: Vec<String>,
     pub target: PathBuf,
 }
 
-/// Asks for everything that `args` lack. A rescue that was `begun` keeps its earlier answers and snapshots.
+/// Prompts for anything missing from `args`. A resumed rescue (`begun`) keeps its answers and snapshots.
 pub fn ask(
     args: &Args,
     begun: Option<&Rescue>,
@@ -51,7 +51,7 @@ pub fn ask(
     shelf.wrong_dates(now).iter().for_each(|warning| context.output.warn(warning));
     if let Some(rescue) = begun {
         shelf.snapshots.retain(|snapshot| snapshot.time <= rescue.until);
-        // The hosts have the names that they had then.
+        // Disambiguate the hosts again, so that they get the same names as when the rescue began.
         twins::tell_apart(shelf.snapshots.iter_mut());
         let (names, target) = (rescue.names.clone(), rescue.target.clone());
         let missing = missing_of(&names, context, repository, &shelf)?;
@@ -78,7 +78,7 @@ pub fn ask(
         None => place()?,
     };
     if target == Path::new("/") && names.is_empty() && there.len() > 1 {
-        // This machine replaces one host, most likely the one with its name.
+        // This machine can replace only one host; assume the host with the same name.
         names.push(own_host(context)?);
     }
     let is_asked = |one: &&&Snapshot| names.is_empty() || names.iter().any(|name| is_meant(name, one));

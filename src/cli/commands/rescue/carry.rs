@@ -43,10 +43,10 @@ use crate::sys::lock::{Lock, LockError};
 use crate::sys::process::with_variables;
 use crate::text::{escape, format};
 
-/// How long programs of an interrupted session may take to notice it.
+/// How long to wait for the processes of an interrupted session to exit.
 const ENDS_WITHIN: Duration = Duration::from_secs(10);
 
-/// Calls `act` with the context that plans of a rescue are built and carried out in.
+/// Calls `act` with the context for building and running a rescue's plans.
 fn within<T>(
     context: &Context,
     indexed: &IndexedRepository,
@@ -97,7 +97,7 @@ pub fn begin(asked: &Asked) -> Rescue {
     }
 }
 
-/// Gives up the plans of an interrupted session, once all that it started has ended: they are made anew.
+/// Waits for an interrupted session's processes to exit, then abandons its plans, which are rebuilt.
 pub fn end_session(rescue: &Rescue, state_dir: &Path) -> Result<(), Failure> {
     let begun = Instant::now();
     for plan in &rescue.plans {
@@ -120,7 +120,7 @@ pub fn end_session(rescue: &Rescue, state_dir: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Makes a plan for each host, and shows them; fails if there is no room for all of them together.
+/// Builds and shows a plan for each host. Fails if there is not enough space for all of them.
 pub fn prepare(
     asked: &mut Asked,
     rescue: &mut Rescue,
@@ -128,7 +128,7 @@ pub fn prepare(
     indexed: &IndexedRepository,
 ) -> Result<Vec<Host>, Failure> {
     let damaged = damaged::leave(asked, context, indexed)?;
-    // Machines that share a host name come back apart: their files may have the same paths.
+    // Machines that share a host name are restored separately, because their paths may collide.
     let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
     for job in jobs(&asked.shelf, SystemClock.now()) {
         if asked.names.is_empty() || asked.names.iter().any(|name| is_meant(name, job.newest)) {
@@ -141,7 +141,7 @@ pub fn prepare(
         let prepare = |(name, jobs): (String, Vec<Job<'_>>)| {
             let root = if is_alone { asked.target.clone() } else { asked.target.join(host_for_key(&name)) };
             match rescue::prepare(preparing, rescue, &name, &jobs, &root) {
-                // The other hosts still come back.
+                // Damage to one host does not stop the others from being restored.
                 Err(error) if error.kind() == ErrorKind::Damage => {
                     Ok(Host::lost(&name, &jobs, &chain(&error)))
                 }
@@ -170,8 +170,8 @@ pub fn prepare(
     Ok(hosts)
 }
 
-/// Warns of database servers that do not run, before anybody agrees to the plan. On the running system, the
-/// plan starts them.
+/// Warns about database servers that are not running, before the plan is confirmed. Not needed when restoring
+/// onto the running system, where the plan starts them.
 fn expect_servers(
     plan: &Plan,
     asked: &Asked,
@@ -194,7 +194,7 @@ fn expect_servers(
     Ok(())
 }
 
-/// Fails if the plans together need more than any place has.
+/// Fails if any destination lacks the space that the plans need in total.
 fn expect_room(plans: &[&Plan]) -> Result<(), Failure> {
     for space in show::space(plans) {
         if !space.fits {
@@ -206,7 +206,7 @@ fn expect_room(plans: &[&Plan]) -> Result<(), Failure> {
     Ok(())
 }
 
-/// Carries out the plans of `hosts`. Returns the record, which is still to be concluded.
+/// Runs the plans of `hosts` and returns the record, on which the caller must call `conclude`.
 pub fn carry_out(
     rescue: &mut Rescue,
     (mut hosts, is_new): (Vec<Host>, bool),
@@ -230,7 +230,7 @@ pub fn carry_out(
             used::write(&marks, &state_dir)?;
         }
         let is_over = carried.inspect_err(|failure| {
-            // What nobody has agreed to was never begun, and a new rescue may take newer snapshots.
+            // An unconfirmed rescue never started, so discard it and let the next one use newer snapshots.
             if !is_begun && failure.kind() == ErrorKind::Waiting {
                 let _ = rescue.remove(&state_dir);
             }

@@ -1,4 +1,4 @@
-//! Damaged snapshots: a rescue takes older ones instead, and its record says so.
+//! Damaged snapshots: a rescue falls back to older snapshots and notes this in its record.
 
 use crate::base::time::Clock as _;
 use crate::browse::choosing::leave_unreadable;
@@ -17,7 +17,7 @@ use crate::sys::clock::SystemClock;
 /// A snapshot that cannot be restored, with the reason.
 pub type Damaged = (Snapshot, String);
 
-/// Removes from `asked` the snapshots that cannot be restored, and returns those of the requested jobs.
+/// Removes unrestorable snapshots from `asked`, and returns the ones that belong to the requested jobs.
 pub fn leave(
     asked: &mut Asked,
     context: &Context,
@@ -32,7 +32,7 @@ pub fn leave(
     Ok(damaged)
 }
 
-/// Adds what is damaged to the results of the jobs.
+/// Adds a finding for each damaged snapshot to the job results.
 pub fn note(hosts: &mut Vec<Host>, damaged: &[Damaged], asked: &Asked) {
     for (one, why) in damaged {
         let nothing = of_nothing(one);
@@ -45,7 +45,7 @@ pub fn note(hosts: &mut Vec<Host>, damaged: &[Damaged], asked: &Asked) {
         let why = format!("its record is damaged, so newer data than this may be lost: {}", one.why);
         let is_its = |host: &&mut Host| host_for_key(&host.name) == one.host;
         match hosts.iter_mut().find(is_its) {
-            // Nobody can tell which job it was.
+            // The snapshot's job is unknown, so flag every job of the host.
             Some(host) => {
                 host.jobs.iter_mut().for_each(|job| job.find(Verdict::Damage, FILES, &what, &why));
             }
@@ -58,8 +58,8 @@ pub fn note(hosts: &mut Vec<Host>, damaged: &[Damaged], asked: &Asked) {
     }
 }
 
-/// Finds the result of the job that `nothing` names, on the host `name`. If there is none, because no
-/// snapshot of the job can be read, `nothing` becomes its result.
+/// Finds the result on host `name` for the same job as the placeholder `nothing`. If there is none, because
+/// no snapshot of the job is readable, inserts the placeholder.
 fn job<'a>(hosts: &'a mut Vec<Host>, name: &str, mut nothing: Rehearsal) -> &'a mut Rehearsal {
     let host = hosts.iter().position(|host| host.name == name).unwrap_or_else(|| {
         hosts.push(Host { name: name.to_owned(), plan: None, jobs: Vec::new() });

@@ -1,4 +1,4 @@
-//! Finds jobs of a lost host without a backup, from the configuration that the host has published.
+//! Uses a lost host's published configuration to find jobs that have no backup.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +17,7 @@ use crate::text::escape;
 /// A host with a job that cannot be restored, and the finding that says so.
 pub type Missing = (String, Rehearsal);
 
-/// The missing jobs of all configurations, or only of the one that the host `publisher` has published.
+/// The jobs without a backup in all published configurations, or only in the one from `publisher`.
 pub fn missing(
     context: &Context,
     repository: &Repository,
@@ -33,7 +33,7 @@ pub fn missing(
         };
         for (job, settings) in &settings.job {
             let host = settings.host.clone().unwrap_or_else(|| own.clone());
-            // Hosts may have one configuration for all, and each a part of its jobs.
+            // Several hosts may share one configuration, each running only some of its jobs.
             let is_shared = |other: &Snapshot| {
                 settings.host.is_none() && texts.get(&other.host).is_none_or(|other| other == text)
             };

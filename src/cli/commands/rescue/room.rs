@@ -1,7 +1,8 @@
-//! Holds the dumps of a rescue against the free space of this machine's database servers.
+//! Checks a rescue's dumps against the free space of this machine's database servers.
 //!
-//! A loaded database may be smaller than its dump, or many times larger. An estimate must not prevent a
-//! recovery, so a lack of room is a warning. The data directory is taken to be where the lost server had it.
+//! A loaded database may be smaller than its dump, or many times larger. An estimate must not block a
+//! recovery, so lack of space is only a warning. The data directory is assumed to be the same as on the lost
+//! server.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -17,7 +18,7 @@ use crate::repo::choose::Shelf;
 use crate::sys::space::free;
 use crate::text::{escape, format};
 
-/// Says for each file system how much the databases need, and how much the files leave.
+/// Reports, per file system, the space that the databases need and the space left after restoring files.
 pub fn tell(plans: &[&Plan], shelf: &Shelf, context: &Context) -> Result<(), Failure> {
     let steps = plans.iter().flat_map(|plan| &plan.content.steps).filter(|step| step.id.ends_with(":begin"));
     let dumps: BTreeSet<Loading> =

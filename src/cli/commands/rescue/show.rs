@@ -37,14 +37,14 @@ use crate::text::escape::{self, shell};
 use crate::text::format;
 use crate::text::table::{Shrink, Table};
 
-/// Earlier snapshots that are searched for what the newest does not have.
+/// Maximum number of snapshots searched for data missing from the newest.
 const SEARCHED_MAX: usize = 50;
-/// Most files that a command names.
+/// Maximum number of files named in a suggested command.
 const PATTERNS_MAX: usize = 5;
-/// Larger files are not read before they are recommended.
+/// Files above this size are not test-read before a snapshot is suggested for them.
 const READ_MAX_BYTES: u64 = 64 << 20;
 
-/// The room that all plans together need and have, by place.
+/// The space needed by all plans combined, and the space available, per destination.
 pub fn space(plans: &[&Plan]) -> Vec<Space> {
     let mut places: BTreeMap<&str, Space> = BTreeMap::new();
     for space in plans.iter().flat_map(|plan| &plan.forecast.space) {
@@ -132,7 +132,7 @@ fn row(job: &Rehearsal, own: &Tested, plan: Option<&Plan>) -> [String; 8] {
     ]
 }
 
-/// Adds the caveats of its dumps to the record of `job`, and the commands that start missing servers.
+/// Adds dump caveats and commands for starting missing servers to the record of `job`.
 pub fn annotate(job: &mut Rehearsal, shelf: &Shelf) {
     let own = shelf.snapshots.iter().filter(|one| job.snapshots.iter().any(|own| own.id == one.id));
     for dump in own.flat_map(|one| &one.attachments) {
@@ -160,7 +160,7 @@ pub fn next(
     for job in &drill.rehearsals {
         for finding in job.findings.iter().filter(|finding| finding.verdict >= Verdict::Partial) {
             if finding.why.contains(WITHOUT_SPACES) || finding.why == TAKEN {
-                // A database is there.
+                // A database already exists at the destination, so nothing is missing.
                 continue;
             }
             if let Some((_, command)) = finding.why.split_once(again::LOAD) {
@@ -205,7 +205,7 @@ pub fn next(
     Ok(())
 }
 
-/// Prints the commands for what is `missing` or in the way, with the options that opened the repository.
+/// Prints commands to restore `missing` data or replace existing databases, with the repository options.
 fn advise(
     missing: impl Iterator<Item = String>,
     drill: &Drill,
@@ -233,7 +233,7 @@ fn advise(
     }
 }
 
-/// Commands that replace the databases that were in the way of `job`, each on a new line.
+/// Commands that replace the existing databases that blocked `job`, each starting on a new line.
 fn replacing(job: &Rehearsal, shelf: &Shelf, reading: &Reading<'_>) -> Vec<String> {
     let command = |finding: &Finding| {
         let Some(name) = finding.check.strip_prefix("database ") else {
@@ -262,14 +262,14 @@ fn holder(shelf: &Shelf, job: &Rehearsal, has: impl Fn(&Snapshot) -> bool) -> Op
     own.take(SEARCHED_MAX).find(|one| has(one)).map(|one| one.id.short())
 }
 
-/// Whether the snapshot has the whole of `path`.
+/// Whether the snapshot has an intact copy of `path`.
 fn has(reading: &Reading<'_>, snapshot: &Snapshot, path: &str) -> bool {
     let Ok((root, path)) = root_of(snapshot).and_then(|root| Ok((root, SnapPath::parse(path.as_bytes())?)))
     else {
         return false;
     };
     let Ok(entry) = look_up(reading, &root, &path) else { return false };
-    // A command that meets the same damage would help nobody.
+    // Test-read the entry, to avoid suggesting a command that would hit the same damage.
     entry.is_none_or(|entry| match entry.kind {
         _ if entry.fault.is_some() => false,
         EntryKind::Dir => reading.tree(b"", &entry.chunks).is_ok(),

@@ -1,7 +1,8 @@
 //! Interrupted restores of other snapshots to the same target.
 //!
-//! `latest` may mean a newer snapshot by the time that the command is repeated. Files that were deleted in
-//! between would stay, and two snapshots would be mixed. So the one that was begun is completed.
+//! By the time the command is repeated, `latest` may mean a newer snapshot. Restoring that would mix two
+//! snapshots, because files deleted between them would remain. So the interrupted restore is completed
+//! instead.
 
 use std::path::PathBuf;
 
@@ -22,8 +23,8 @@ use crate::sys::file::remove_if_present;
 /// Journals of interrupted restores, each with its snapshot.
 pub type Begun = Vec<(SnapshotId, PathBuf)>;
 
-/// The snapshot to restore: the `chosen` one, or an earlier one of the same job that was begun. Also returns
-/// the others that were begun.
+/// The snapshot to restore: `chosen`, or an earlier snapshot of the same job whose restore was interrupted.
+/// Also returns any other interrupted restores.
 pub fn go_on(
     args: &Args,
     context: &Context,
@@ -53,7 +54,7 @@ pub fn go_on(
     Ok((snapshot, begun))
 }
 
-/// Tells that the target may have files of the snapshots `begun`, now that another one is restored there.
+/// Removes the journals in `begun`, and warns that files from those snapshots may remain in the target.
 pub fn end(begun: &Begun, args: &Args, context: &Context) -> Result<Option<ErrorKind>, Failure> {
     begun.iter().try_for_each(|(_, journal)| remove_if_present(journal))?;
     if begun.is_empty() || args.delete {

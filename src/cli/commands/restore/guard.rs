@@ -1,5 +1,5 @@
-//! Protects files from a restore: the repository that it reads from, and, with `--delete`, files beside the
-//! restored directory, or those that a mistyped pattern should protect.
+//! Stops a restore from destroying the repository that it reads from or, with `--delete`, the siblings of the
+//! restored directory and files that a mistyped pattern was meant to protect.
 //!
 //! A repository on a local disk may be below the target, or contain it: `--delete` would then delete every
 //! backup, and a file named `config` would replace the repository's own. Directories are compared by device
@@ -17,8 +17,8 @@ use crate::store::check_url;
 use crate::sys::file::absolute;
 use crate::text::escape;
 
-/// Refuses to restore into a local repository, and to use `--delete` in a directory that contains one.
-/// `sources` are the snapshot's, for a complete restore in place.
+/// Refuses to restore into a local repository, or to use `--delete` in a directory that contains one.
+/// `sources` are the snapshot's source paths, which a full in-place restore writes to.
 pub fn spare_repository(args: &Args, context: &Context, sources: &[String]) -> Result<(), Failure> {
     let places: Vec<PathBuf> = match (&args.target, &args.snapshot.path) {
         (Some(target), _) => vec![absolute(target)],
@@ -30,7 +30,7 @@ pub fn spare_repository(args: &Args, context: &Context, sources: &[String]) -> R
         let Ok(repository) = fs::canonicalize(repository) else { continue };
         for place in &places {
             let shown = escape::path(place);
-            // A path that does not exist yet belongs to the nearest existing directory above it.
+            // For a path that does not exist yet, check its nearest existing ancestor.
             let there = place.ancestors().find_map(|above| fs::canonicalize(above).ok()).unwrap_or_default();
             if lies_in(&there, &repository) {
                 return Err(Failure::usage(format!("{shown} is inside the repository itself"))
@@ -49,8 +49,8 @@ pub fn spare_repository(args: &Args, context: &Context, sources: &[String]) -> R
     Ok(())
 }
 
-/// Refuses to make a directory equal to one that belongs inside it, which would delete everything else there.
-/// Usually the name of the restored directory is missing at the end of the target.
+/// Refuses `--delete` when the target is an ancestor of the restored path, which would delete everything else
+/// in the target. Usually the user forgot to append the directory's name to the target.
 pub fn spare_neighbours(args: &Args) -> Result<(), Failure> {
     let (Some(target), Some(path), true) = (&args.target, &args.snapshot.path, args.delete) else {
         return Ok(());

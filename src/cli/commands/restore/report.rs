@@ -15,7 +15,7 @@ use crate::restore::summary::{Failure as Failed, RestoreSummary};
 use crate::store::replicas::status::SetState;
 use crate::text::{escape, format};
 
-/// Failures printed on a terminal; the JSON document has all.
+/// Maximum number of failures printed as text; the JSON document lists them all.
 const FAILURES_TOLD: usize = 50;
 
 fn action_word(action: Action) -> &'static str {
@@ -71,7 +71,7 @@ pub fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
     Ok(Outcome::Done)
 }
 
-/// Lists the first of `count` entries that were not restored exactly.
+/// Lists the first few of the `count` entries that were not restored exactly.
 fn list(context: &Context, word: &str, failures: &[Failed], count: u64) {
     for failure in failures.iter().take(FAILURES_TOLD) {
         let (path, why) = (escape::text(&failure.path), escape::text(&failure.why));

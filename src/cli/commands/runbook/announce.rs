@@ -1,9 +1,9 @@
-//! Notifies by the configuration's rules of a run that halts or ends, and of steps that fail or are in doubt.
+//! Rule-based notifications for runs that halt or end, and for steps that fail or are in doubt.
 //!
-//! Messages that the runbook itself sends go to the people it names; this module serves rules, as for any
-//! other command. A step that halts the run is reported with the run, not twice. The end of a run closes its
-//! own reports and those of its steps, on whichever host it happens: the keys do not contain the host,
-//! because another may take over the run. Drills and live runs are kept apart.
+//! A runbook's own messages go to the people it names; this module applies the configured rules, as for any
+//! other command. A step that halts the run is reported once, with the run. When a run ends, its alerts and
+//! those of its steps are resolved. Alert keys omit the host, because another host may take over and end the
+//! run. Drills and live runs are tracked separately.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ use crate::runbook::state::{Progress, RunState};
 
 const STEP_KIND: &str = "runbook-step";
 
-/// The activity that events about a run describe.
+/// The `Activity` for notifications about a run.
 pub fn activity(context: &Context, state: &RunState) -> Activity {
     let header = &state.header;
     let is_drill = header.mode == Mode::Drill;
@@ -32,7 +32,8 @@ pub fn activity(context: &Context, state: &RunState) -> Activity {
     activity
 }
 
-/// Reports under the same key that a run that halted on another host continues: its end resolves both.
+/// Re-raises the alert of a run that halted on another host, under the same key, so that the end of the run
+/// resolves both.
 pub fn goes_on(context: &Context, activity: &Activity, state: &RunState) {
     let Some((step, why)) = &state.halted else { return };
     let is_told = EventSender::open(context, activity)
@@ -49,7 +50,7 @@ pub fn goes_on(context: &Context, activity: &Activity, state: &RunState) {
     }
 }
 
-/// Closes the reports about steps: they are over when the run is, whatever its result.
+/// Resolves the alerts of all steps when the run ends, whatever its result.
 fn end_steps(context: &Context, activity: &Activity, state: &RunState) -> Result<(), Failure> {
     let Some(sender) = EventSender::open(context, activity)? else { return Ok(()) };
     let open = sender.open_keys()?;
@@ -107,7 +108,7 @@ pub fn reached(
     }
 }
 
-/// Reports an unsuccessful end, which also closes the open reports.
+/// Reports that a run ended unsuccessfully, and resolves its open alerts.
 pub fn over(context: &Context, activity: &Activity, state: &RunState, end: RunEnd) {
     let failed = state.order.iter().filter(|path| state.ended(path) == Some(StepEnd::Failed));
     let failed: Vec<&str> = failed.map(String::as_str).collect();
@@ -135,7 +136,7 @@ pub fn over(context: &Context, activity: &Activity, state: &RunState, end: RunEn
     }
 }
 
-/// Reports steps, each change once.
+/// Reports each change in a step's state once.
 pub struct Announcer {
     sender: EventSender,
     activity: Activity,
@@ -144,7 +145,7 @@ pub struct Announcer {
 }
 
 impl Announcer {
-    /// Starts with the current state as already reported; `None` if no rule asks for such events.
+    /// Treats the current state as already reported. `None` if no rule subscribes to these events.
     pub fn begin(context: &Context, activity: &Activity, state: &RunState) -> Result<Option<Self>, Failure> {
         let Some(sender) = EventSender::open(context, activity)? else { return Ok(None) };
         let activity = Activity { kind: STEP_KIND, matter: None, ..activity.clone() };
@@ -154,7 +155,7 @@ impl Announcer {
         Ok(Some(Self { sender, activity, failed: of(has_failed), in_doubt: of(is_in_doubt) }))
     }
 
-    /// Compares the run with the last state, and reports what is new.
+    /// Reports the step changes since the previous call.
     pub fn look(&mut self, state: &RunState) -> Result<(), Failure> {
         for path in &state.order {
             let (outcome, severity, says) = if has_failed(state, path) && self.failed.insert(path.clone()) {
@@ -186,13 +187,13 @@ impl Announcer {
     }
 }
 
-/// True if a step has finally failed and the run continues.
+/// True if a step has failed permanently without halting the run.
 fn has_failed(state: &RunState, path: &String) -> bool {
     let is_halt = state.halted.as_ref().is_some_and(|(halted, _)| halted == path);
     state.ended(path) == Some(StepEnd::Failed) && !is_halt
 }
 
-/// True if it is unknown whether a step was done; the record has a reason if it could not be determined.
+/// True if a step is in doubt and checking it was inconclusive, as shown by a recorded error.
 fn is_in_doubt(state: &RunState, path: &String) -> bool {
     state.steps.get(path).is_some_and(|step| step.progress == Progress::InDoubt && step.error.is_some())
 }

@@ -1,7 +1,7 @@
 //! `runbook approve`, `ack` and `abort`: answers to a run.
 //!
 //! If the run is on this machine, the answer is put in its inbox; otherwise it goes through the repository,
-//! signed with the current key slot. In both cases it counts once the run accepts it.
+//! signed with the current key slot. Either way, the answer takes effect only once the run accepts it.
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
@@ -63,7 +63,7 @@ pub fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
     let Ok(run) = found else { return give(&args.run, answer, context) };
     let read = runs.read(&run)?;
     judge(&read.state, &answer).map_err(Failure::usage)?;
-    // If no process is executing the run, it is ended here.
+    // If no other process is executing the run, end it directly.
     match Journal::open(&runs.journal(&run)) {
         Ok((mut journal, _)) => {
             let now = SystemClock.now();
@@ -108,8 +108,8 @@ fn draft(step: &str, deed: Deed, name: Option<&String>) -> Answer {
     Answer::new(step, deed, &operator(name), "command", SystemClock.now())
 }
 
-/// Determines the run and the step. Without a run, it is the only one here that waits for somebody. A missing
-/// step stays empty, and is determined when the run is read.
+/// Resolves the run and the step. The run defaults to the only local run waiting for an answer. A missing
+/// step stays empty and is resolved when the run is read.
 fn meant(run: Option<&str>, step: Option<&str>, context: &Context) -> Result<(String, String), Failure> {
     let runs = Runs::of(&context.state_dir()?);
     let waits = |run: &String, step: &str| {
@@ -128,14 +128,14 @@ fn meant(run: Option<&str>, step: Option<&str>, context: &Context) -> Result<(St
                 .hint(several.join(", "))),
         };
     };
-    // A single word may as well be the step.
+    // A lone argument may name the step instead of the run.
     match waiting(named).as_slice() {
         [only] if step.is_empty() && runs.find(named).is_err() => Ok((only.clone(), named.to_owned())),
         _ => Ok((named.to_owned(), step)),
     }
 }
 
-/// Delivers an answer to a run, wherever that is.
+/// Delivers an answer to a run, locally or through the repository.
 fn give(spec: &str, mut answer: Answer, context: &Context) -> CommandResult {
     let runs = Runs::of(&context.state_dir()?);
     match runs.find(spec) {
@@ -187,7 +187,7 @@ fn by_repository(spec: &str, mut answer: Answer, context: &Context, missing: &Ru
     let run = match of_repository(spec, context) {
         Ok(Some((run, read))) => {
             complete(&mut answer, &read)?;
-            // A copy may be out of date: the run decides, but obvious mistakes are reported now.
+            // The repository's copy may be stale, so the run has the final say; catch obvious mistakes now.
             judge(
                 &read.state,
                 &Answer {

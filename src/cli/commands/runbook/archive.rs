@@ -1,4 +1,4 @@
-//! The repository's part in a run: it keeps the run's evidence, and the claims on runbooks.
+//! A run's use of the repository, which stores its evidence and the claims on runbooks.
 
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
@@ -26,7 +26,7 @@ pub fn archive(context: &Context, role: Role) -> Result<Option<Archive>, Failure
     Ok(Some(Archive { client: repository.client().clone(), keyring, host }))
 }
 
-/// Opens the archive for a run; the run can do without one.
+/// Opens the archive for a run. Failure is only a warning, because the archive is optional.
 pub fn archive_of_run(context: &Context, going: &GoingArgs) -> Option<Archive> {
     if going.no_repository {
         return None;
@@ -55,7 +55,7 @@ pub fn passed_over_here(runs: &Runs, run: &str, why: Option<&String>) -> Option<
 }
 
 /// Claims the runbook in the repository. An unreachable repository does not prevent the run. If an existing
-/// claim is ignored because of `why`, returns the record for the journal.
+/// claim is overridden, returns a journal record with the reason `why`.
 pub fn claim(
     context: &Context,
     archive: Option<&Archive>,

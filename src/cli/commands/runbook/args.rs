@@ -289,7 +289,7 @@ fn is_loopback(authority: &str) -> bool {
     host == "localhost" || address.parse::<IpAddr>().is_ok_and(|ip| ip.to_canonical().is_loopback())
 }
 
-/// Parses the part of a URL before the path of a link.
+/// Parses the base URL for answer links.
 fn parse_base_url(text: &str) -> Result<String, String> {
     let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
     let is_fit = |rest: &str| {
@@ -299,7 +299,7 @@ fn parse_base_url(text: &str) -> Result<String, String> {
     let is_clear =
         |rest: &str| text.starts_with("http://") && !is_loopback(rest.split('/').next().unwrap_or_default());
     match rest.filter(|rest| is_fit(rest)) {
-        // Anyone who can read a link on its way could use it to answer.
+        // Anyone who intercepts a link could use it to answer.
         Some(rest) if is_clear(rest) => Err(format!("{IN_THE_CLEAR}; use https://")),
         Some(_) => Ok(text.trim_end_matches('/').to_owned()),
         None => Err("not the beginning of a URL such as https://ops.example.com/lifeboat".into()),

@@ -32,7 +32,7 @@ use crate::sys::meta::owners::Owners;
 use crate::sys::process;
 use crate::text::escape;
 
-/// Interval between checks of the repository and of messages.
+/// Polling interval for the repository and for messages.
 const ATTEND_EVERY: Duration = Duration::from_secs(2);
 
 pub fn operator(name: Option<&String>) -> String {
@@ -124,7 +124,7 @@ pub fn go(
         let result = carry_out(journal, state, &run_context);
         over.store(true, Ordering::Release);
         if let Some(copying) = copying {
-            // A panic there is reported by itself, and must not stop the run.
+            // The panic hook already reports a panic in that thread, and it must not stop the run.
             let _ = copying.join();
         }
         result

@@ -91,7 +91,7 @@ pub fn fetch(args: &FetchArgs, context: &Context) -> CommandResult {
             }
             Err(failure) if names.len() == 1 => return Err(failure),
             Err(failure) => {
-                // In a disaster, the others are still needed.
+                // Keep going: in a disaster, the other runbooks are still needed.
                 context.output.failure(&failure);
                 failures.push(failure);
             }
@@ -107,7 +107,7 @@ pub fn fetch(args: &FetchArgs, context: &Context) -> CommandResult {
     Ok(failures.first().map_or(Outcome::Done, |failure| Outcome::Told(failure.kind())))
 }
 
-/// Fetches one runbook into `dir`; returns its row, and a message for people.
+/// Fetches one runbook into `dir`; returns its row and a human-readable message.
 fn fetch_one(
     name: &str,
     args: &FetchArgs,

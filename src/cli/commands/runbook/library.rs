@@ -35,7 +35,7 @@ pub fn dir(args: &DirArgs, context: &Context) -> Result<PathBuf, Failure> {
     Ok(base.join("runbooks"))
 }
 
-/// The named runbooks, or all; each with its file.
+/// The named runbooks (all by default), each with its path.
 fn chosen(names: &[String], dir: &Path) -> Result<Vec<(String, PathBuf)>, Failure> {
     let there = library::files(dir);
     if names.is_empty() {
@@ -53,7 +53,7 @@ fn chosen(names: &[String], dir: &Path) -> Result<Vec<(String, PathBuf)>, Failur
     names.iter().map(find).collect()
 }
 
-/// The names outside of runbooks that they may refer to.
+/// The names that a runbook may refer to: other runbooks, jobs and recipients.
 fn known(dir: &Path, context: &Context) -> lint::Context {
     let jobs = context.settings().ok().filter(|settings| !settings.job.is_empty());
     let jobs = jobs.map(|settings| settings.job.keys().cloned().collect::<BTreeSet<String>>());
@@ -166,7 +166,7 @@ pub fn lint(args: &NamesArgs, context: &Context) -> CommandResult {
     let known = known(&dir, context);
     let mut linted = Vec::new();
     for (name, file) in chosen(&args.names, &dir)? {
-        // A file that others can write is checked too, and that is reported first.
+        // A file that is refused, e.g. because others can write to it, is reported as a lint mistake.
         let source = match library::load(&file) {
             Ok(source) => source,
             Err(RunbookError::File { why, .. }) => {

@@ -75,13 +75,13 @@ pub fn serve(args: &ServeArgs, context: &Context) -> CommandResult {
             let address = address.to_string();
             let line =
                 serde_json::json!({ "schema": "lifeboat.runbook-serve/1", "address": address, "url": url });
-            // If the reader has gone, people must still be able to answer.
+            // Keep serving answers even if standard output is closed.
             let _ = context.output.document(&line);
         } else {
             context.output.note(&format!("listening at {address}, reached as {url}"));
         }
     });
-    // When the server does not run, links lead nowhere.
+    // Stop advertising the URL (best effort): links are dead once the server stops.
     let _ = remove_if_present(&file);
     served?;
     Ok(Outcome::Done)

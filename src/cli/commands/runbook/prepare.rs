@@ -13,7 +13,7 @@ use crate::runbook::read;
 use crate::runbook::record::Header;
 use crate::text::escape;
 
-/// All inputs: from the command line, and the missing ones from the terminal if `may_ask`.
+/// Collects the inputs from the command line, and prompts for missing ones if `may_ask`.
 pub fn inputs(
     runbook: &Runbook,
     typed: &[String],

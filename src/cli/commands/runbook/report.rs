@@ -14,7 +14,7 @@ use crate::runbook::report::{Report, document, report};
 use crate::runbook::runs::{Runs, understand};
 use crate::sys::journal;
 
-/// Compares the journal with the repository's copy; returns the number of equal lines.
+/// Compares the journal with the repository's copy; returns the number of matching lines.
 fn compare(run: &str, runs: &Runs, context: &Context) -> Result<usize, Failure> {
     let archive = archive(context, Role::Maintainer)?.ok_or_else(|| {
         Failure::usage("no repository can be opened without a prompt")
@@ -62,7 +62,7 @@ fn write(args: &ReportArgs, context: &Context, report: &Report) -> CommandResult
     let text = match format {
         ReportFormat::Markdown => document(report).markdown(),
         ReportFormat::Html => document(report).html(),
-        // Text, numbers and lists of them always have a JSON form.
+        // Strings, numbers and lists always serialise to JSON.
         ReportFormat::Json => format!("{}\n", serde_json::to_string(report).unwrap_or_default()),
     };
     deliver(&text, args.output.as_deref(), context)

@@ -1,4 +1,4 @@
-//! `runbook resume`: continues a run of this machine, or takes over one of another.
+//! `runbook resume`: continues a local run, or takes over a run from another machine.
 
 use std::collections::BTreeMap;
 
@@ -48,7 +48,7 @@ pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
     let opened = runs.resume(&run, &by, &notifying::host(context), now)?;
     let header = Header { operator: by.clone(), host: notifying::host(context), ..read.state.header };
     let passed_over = claim(context, archive.as_ref(), &header, args.take_over, args.reason.as_ref())?;
-    // The other host may have claimed nothing, or use this machine's name; the takeover is always recorded.
+    // Always record a takeover, even if the other host held no claim or shares this machine's name.
     let taken_over = || Record::PassedOver {
         run: run.clone(),
         operator: read.state.operator.clone(),
@@ -114,7 +114,7 @@ fn take_over(
     warn_of(&ignored, context);
     let contents = journal::verify(&lines, run)?;
     let header = understand(run, &contents)?.state.header;
-    // A journal on this machine is trusted; one from elsewhere could run commands here.
+    // A local journal is trusted. A fetched journal must be vetted, because it could run commands here.
     if runs.read(run).is_err() {
         require_vouched(run, &header.texts, &signer, archive, context)?;
     }
@@ -130,7 +130,7 @@ pub fn warn_of(ignored: &[String], context: &Context) {
     }
 }
 
-/// Refuses texts that a restorer has not signed, unless the same ones are on this machine or published.
+/// Refuses runbook texts not signed by a restorer, unless identical texts exist locally or are published.
 fn require_vouched(
     run: &str,
     texts: &BTreeMap<String, String>,

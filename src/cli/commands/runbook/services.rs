@@ -32,13 +32,13 @@ use crate::sys::command::Invocation;
 use crate::sys::file::{absolute, read_bounded};
 use crate::text::escape::shell;
 
-/// How long a message may take before other processes continue with it.
+/// How long to try delivering a message before leaving it to other processes.
 const DELIVERY_LIMIT: Duration = Duration::from_secs(10);
-/// Interval for looking at a message that another thread is sending.
+/// Polling interval for a message that another thread is sending.
 const DELIVERY_LOOK: Duration = Duration::from_millis(100);
-/// Validity of links for questions without a time limit.
+/// Link lifetime for questions without a time limit.
 const LINK_SECONDS: i64 = 7 * 86_400;
-/// Longest question in a message with links, each of which takes about 350 characters.
+/// Maximum question length in a message with links; each link takes about 350 characters.
 const QUESTION_MAX_CHARS: usize = 700;
 
 /// Names of everybody who can receive messages, if there is a configuration.
@@ -48,7 +48,7 @@ pub fn recipients(context: &Context) -> Option<BTreeSet<String>> {
     (!names.is_empty() || !context.settings().ok()?.repository.is_empty()).then_some(names)
 }
 
-/// Everybody whom a runbook can name, with their other contact data; groups come first.
+/// The groups, then the contacts, that a runbook can name, with their contact details.
 pub fn people(context: &Context) -> Vec<Person> {
     let Ok(notifications) = Notifications::open(context) else { return Vec::new() };
     let groups = notifications.directory.groups.iter().map(|(name, group)| {
@@ -77,7 +77,7 @@ impl Awaited {
         let Some(told) = entry.acknowledged.first() else { return false };
         let by = if told.by.is_empty() { self.who.clone() } else { told.by.clone() };
         let mut answer = Answer::new(&self.step, Deed::Ack, &by, &told.via, told.time);
-        // The same id for the same acknowledgement, so that it counts only once.
+        // Derive the id from the event, so that the acknowledgement is counted only once.
         answer.id = format!("n{}", self.event);
         answer.note = told.note.clone();
         leave(inbox, &answer).is_ok()
@@ -96,7 +96,7 @@ pub struct CliServices {
 }
 
 impl CliServices {
-    /// Uses the command line and the configuration.
+    /// Builds the services from the command line and the configuration.
     pub fn open(context: &Context, runs: &Runs) -> Result<Self, Failure> {
         let notifications = Notifications::open(context)?;
         let program = std::env::current_exe().map_err(|error| {
@@ -123,7 +123,7 @@ impl CliServices {
         })
     }
 
-    /// The people behind `names`: each member of a group gets a separate message and links.
+    /// Expands the groups in `names`, so that each member gets their own message and links.
     fn everybody(&self, notifications: &Notifications, names: &[String]) -> Vec<String> {
         let mut everybody = Vec::new();
         for name in names {
@@ -143,7 +143,7 @@ impl CliServices {
         let now = SystemClock.now().seconds;
         let seconds =
             asks.within_seconds.and_then(|seconds| i64::try_from(seconds).ok()).unwrap_or(LINK_SECONDS);
-        // After an escalation the same time is waited once more, and the answer still counts then.
+        // Double the time, because an escalation restarts the wait and the link must still work.
         let expires = now.saturating_add(seconds.saturating_mul(2)).saturating_add(60);
         grants(&asks.run, &asks.step, asks.kind, &asks.options, who, expires)
             .into_iter()
@@ -178,7 +178,7 @@ impl CliServices {
             let lines = event.links.iter().map(|link| format!("\n{}: {}", link.label, link.url));
             let lines: String = lines.collect();
             event.text.push_str(&format!("\n{lines}"));
-            // Whatever can be acknowledged says so by itself.
+            // Acknowledgeable messages already include their own instructions.
             if asks.kind != AskKind::Acknowledgement {
                 event.text.push_str(&how_to_answer(asks));
             }
@@ -193,7 +193,7 @@ impl CliServices {
             if !awaited.iter().any(|one| one.event == event_id) {
                 let (event, step) = (event_id.clone(), asks.step.clone());
                 let one = Awaited { event, step, who: who.to_owned() };
-                // A resumed run that does not wait must see an earlier acknowledgement at once.
+                // Pass on an earlier acknowledgement now: a run resumed with `--no-wait` would miss it.
                 let entry = notifier.status(event_id.as_str());
                 if !entry.is_ok_and(|entry| one.pass_on(&entry, &self.runs.inbox(&asks.run))) {
                     awaited.push(one);
@@ -203,7 +203,7 @@ impl CliServices {
         Ok(event_id)
     }
 
-    /// Delivers the message `event`, or waits until another thread has. The error says why nobody got it yet.
+    /// Delivers `event`, or waits for another thread to do so. The error says why it is still undelivered.
     fn deliver(&self, notifications: &Notifications, event: &EventId, who: &str) -> Result<(), String> {
         let notifier = notifications.notifier().map_err(|failure| failure.message().to_owned())?;
         let begun = Instant::now();
@@ -250,13 +250,13 @@ impl CliServices {
         }
     }
 
-    /// True if messages can be sent to anybody.
+    /// True if any notification channel is configured.
     pub fn has_channels(&self) -> bool {
         self.notifications.is_some()
     }
 }
 
-/// Closes the open questions of a run that is over, so that no alarm of it stays open.
+/// Closes the open questions of a finished run, so that none of its alarms stay open.
 pub fn close_questions(notifications: &Notifications, run: &str) {
     let Ok(notifier) = notifications.notifier() else { return };
     let entries = notifier.outbox.list().map(|found| found.entries).unwrap_or_default();
@@ -271,7 +271,7 @@ pub fn close_questions(notifications: &Notifications, run: &str) {
     }
 }
 
-/// The person who answered a step that is over, if anybody did.
+/// The person who last answered a finished step, if any.
 fn answered_by(state: &RunState, step: &str) -> Option<String> {
     state.ended(step)?;
     let answers = &state.steps.get(step)?.asked.as_ref()?.answers;
@@ -311,7 +311,7 @@ pub fn grants(
     }
 }
 
-/// The end of a message that asks a question.
+/// The instructions for answering, appended to a question.
 fn how_to_answer(asks: &Asks) -> String {
     let mut text =
         format!("\n\nType: lifeboat runbook {}", commands_for(asks).join("\nor: lifeboat runbook "));
@@ -361,7 +361,7 @@ fn global_words(context: &Context) -> Vec<OsString> {
     if let Some(command) = &global.passphrase_command {
         add("--passphrase-command", command.into());
     }
-    // The output of a failed child goes into the journal, where progress and success messages are in the way.
+    // A failed child's output goes into the journal, which progress and success messages would clutter.
     words.extend(["--no-progress".into(), "--quiet".into()]);
     words
 }

@@ -1,4 +1,4 @@
-//! `runbook status`: shows runs and the people they wait for, also while they are running, from any machine.
+//! `runbook status`: shows runs, including active ones, and who they are waiting for, from any machine.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -23,9 +23,9 @@ use crate::sys::clock::SystemClock;
 use crate::sys::journal;
 use crate::text::{escape, format};
 
-/// Interval between two checks of a watched run.
+/// Polling interval for a local run.
 const WATCH_EVERY: Duration = Duration::from_millis(500);
-/// Interval between two checks of the repository, each of which costs requests.
+/// Polling interval for a run in the repository; longer, because each poll costs requests.
 const WATCH_REPOSITORY_EVERY: Duration = Duration::from_secs(5);
 
 /// Finds a run on this machine, or else in the repository.
@@ -89,7 +89,7 @@ fn shown<'a>(run: &'a str, state: &'a RunState, runs: &Runs) -> impl Serialize {
 fn text_of(run: &str, state: &RunState, is_active: bool) -> String {
     let now = SystemClock.now();
     let end = state.end.as_ref().map_or(now, |(_, time, _)| *time);
-    // A run that another machine executes holds no lock here.
+    // Without a local lock, the run was either interrupted or is running on another machine.
     let is_cut_off = state.word() == "running" && !is_active;
     let mut text = format!(
         "{run}  {}{}, {} after it began\n  {} by {} on {}{}\n",

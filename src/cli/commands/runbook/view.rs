@@ -1,8 +1,8 @@
-//! The display of a run: finished steps as lines, and on a terminal, the current ones below.
+//! Displays a run: a line per finished step and, on a terminal, a status area with the current steps.
 //!
-//! The lines below are redrawn each second, because often only a waiting time changes. Without a terminal
+//! The status area is redrawn every second, because often only a waiting time changes. Without a terminal
 //! every record is one plain line; with `--json` it is one document on standard output. The process that
-//! executes the run accepts answers at the terminal; a process that only watches shows how to answer.
+//! executes the run accepts answers at the terminal; a watching process only shows how to answer.
 
 use std::io::{BufRead as _, IsTerminal as _, Write as _};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -42,7 +42,7 @@ impl View {
         Self::show(output, state, true, output.draws && !output.json)
     }
 
-    /// Shows a run that another process executes; live only if no other program reads the lines.
+    /// Shows a run that another process executes. The status area is drawn only if stdout is a terminal.
     pub fn watch(output: &Output, state: &RunState) -> Self {
         let is_live = output.draws && !output.json && std::io::stdout().is_terminal();
         Self::show(output, state, false, is_live)
@@ -51,7 +51,7 @@ impl View {
     fn show(output: &Output, state: &RunState, is_own: bool, is_live: bool) -> Self {
         let bar = is_live.then(|| {
             let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
-            // The template has no placeholders that could be unknown.
+            // The template is a valid constant, so the fallback is never used.
             bar.set_style(
                 ProgressStyle::with_template("{msg}").unwrap_or_else(|_| ProgressStyle::default_bar()),
             );
@@ -71,12 +71,12 @@ impl View {
         self.is_own && self.bar.is_some() && std::io::stdin().is_terminal()
     }
 
-    /// True if the current steps are drawn below.
+    /// True if the status area is drawn.
     pub fn is_live(&self) -> bool {
         self.bar.is_some()
     }
 
-    /// Redraws the lines below each second, until `over` is set.
+    /// Redraws the status area every second until `over` is set.
     pub fn tick(&self, over: &AtomicBool) {
         if self.bar.is_none() {
             return;
@@ -99,7 +99,7 @@ impl View {
         match &self.bar {
             Some(bar) => bar.println(text),
             None if self.output.json => {}
-            // If standard error cannot be written, nobody can be told.
+            // There is nowhere to report a failed write to standard error.
             None => drop(writeln!(std::io::stderr().lock(), "{text}")),
         }
     }
@@ -139,12 +139,12 @@ impl View {
         );
     }
 
-    /// The state of the run, as far as it was displayed.
+    /// The most recently displayed state of the run.
     pub fn state(&self) -> RunState {
         self.state.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Removes the lines below.
+    /// Clears the status area.
     pub fn finish(&self) {
         if let Some(bar) = &self.bar {
             bar.finish_and_clear();
@@ -189,7 +189,7 @@ fn asks(run: &str, step: &str, ask: &Ask) -> Asks {
     }
 }
 
-/// Whole seconds: fractions would flicker.
+/// Formats the elapsed time in whole seconds, because fractions would flicker.
 fn elapsed(since: Timestamp, now: Timestamp) -> String {
     match between(since, now).as_secs() {
         seconds @ 0..10 => format!("{seconds} s"),
@@ -208,11 +208,11 @@ impl Watcher for View {
                 what: line(entry),
                 #[serde(flatten)] record: &entry.record,
             };
-            // If the reader has gone, the recovery must continue.
+            // The recovery must continue even if standard output is closed.
             let _ = self.output.document(&event);
             return;
         }
-        // On a terminal the current steps are drawn below; a started step becomes a line once it has ended.
+        // On a terminal, a running step appears in the status area and gets its own line only when it ends.
         let is_below = self.bar.is_some() && matches!(entry.record, Record::Intent { .. });
         if !is_below && !matches!(entry.record, Record::Began(_)) {
             let clock = format::timestamp(entry.time);
@@ -245,14 +245,14 @@ pub fn listen(runs: &Runs, run: &str, by: String) -> thread::JoinHandle<()> {
                 continue;
             }
             if let Err(why) = take(&runs, &run, &by, &typed) {
-                // As above: there is nobody else to tell.
+                // There is nowhere to report a failed write to standard error.
                 let _ = writeln!(std::io::stderr().lock(), "lifeboat: {}", escape::text(&why));
             }
         }
     })
 }
 
-/// Handles one typed line: a word, a step, and perhaps more.
+/// Handles one line of input: a verb, a step and optional text.
 fn take(runs: &Runs, run: &str, by: &str, typed: &str) -> Result<(), String> {
     let mut words = typed.trim().splitn(3, ' ');
     let (word, step) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());

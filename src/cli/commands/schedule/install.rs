@@ -1,4 +1,4 @@
-//! Writes and removes the systemd or cron files that start runs, and no files from anybody else.
+//! Writes and removes Lifeboat's systemd units and cron files, never touching anyone else's.
 
 use std::fs::{self, Permissions};
 use std::io::{self, Write as _};
@@ -24,12 +24,12 @@ const CREDENTIALS: [(&str, &str); 2] =
 const UNITS: &str = "/etc/systemd/system";
 const CRON_FILES: &str = "/etc/cron.d";
 
-/// The directory of the files, and the program that reads them.
+/// Where schedule files are installed, and which scheduler reads them.
 pub struct Place {
     pub dir: PathBuf,
     scheduler: Scheduler,
     is_root: bool,
-    /// False for a directory given on the command line, which no program reads yet.
+    /// False for a directory given with `--dir`, which no scheduler reads yet.
     is_live: bool,
 }
 
@@ -50,12 +50,12 @@ impl Place {
             }
         };
         let place = Self { dir, scheduler, is_root, is_live: args.dir.is_none() };
-        // An earlier `--with cron` still holds.
+        // Keep using cron if an earlier install chose it with `--with cron`.
         let is_open = args.with.is_none() && scheduler == Scheduler::Systemd && place.own().is_empty();
         Ok(place.other().filter(|_| is_open).unwrap_or(place))
     }
 
-    /// The place of this machine's other scheduler, if it has files of ours.
+    /// The `Place` of this machine's other scheduler, if Lifeboat has files installed there.
     fn other(&self) -> Option<Self> {
         let (dir, scheduler, is_live) = match self.scheduler {
             Scheduler::Systemd => (CRON_FILES, Scheduler::Cron, true),
@@ -70,7 +70,7 @@ impl Place {
         self.is_live && self.scheduler == Scheduler::Cron && !self.is_root
     }
 
-    /// Fails if the files here run another configuration that still exists.
+    /// Fails if the installed files belong to another configuration that still exists.
     fn expect_ours(&self, context: &Context) -> Result<(), Failure> {
         let ours = settings::locate(context.global.config.as_deref(), &context.environment);
         let Some(ours) = ours.map(|path| path.canonicalize().unwrap_or(path)) else { return Ok(()) };
@@ -105,7 +105,7 @@ impl Place {
         let config = settings::locate(context.global.config.as_deref(), &context.environment)
             .and_then(|path| std::path::absolute(path).ok());
         let (state_dir, cache_dir) = (context.state_dir()?, context.cache_dir()?);
-        // The same directories that `lifeboat status` uses for the current user.
+        // Give scheduled runs the directories that `lifeboat status` uses for the current user.
         let variables = [
             ("HOME", context.environment.path("HOME")),
             ("LIFEBOAT_CONFIG", config),
@@ -131,7 +131,7 @@ impl Place {
         })
     }
 
-    /// The keys that systemd stores for us, as lines of a unit.
+    /// Unit file lines that load Lifeboat's keys from systemd's credential stores.
     fn credentials(&self) -> Vec<String> {
         let is_systems = self.is_root && self.scheduler == Scheduler::Systemd;
         let places = CREDENTIALS.into_iter().filter(|_| is_systems);
@@ -181,7 +181,7 @@ impl Place {
             && !fs::read_dir("/proc").into_iter().flatten().flatten().any(is_cron)
     }
 
-    /// The files written by us, with the names of their tasks.
+    /// The files that Lifeboat wrote, each with its task name.
     fn own(&self) -> Vec<(PathBuf, String)> {
         let files = fs::read_dir(&self.dir).into_iter().flatten().flatten();
         let own = files.filter_map(|file| {
@@ -196,7 +196,7 @@ impl Place {
         own
     }
 
-    /// Runs systemctl; cron needs no notification.
+    /// Runs `systemctl`. Does nothing for cron, which needs no reload.
     fn systemctl(&self, words: &[&str]) -> Result<(), Failure> {
         if !self.is_live || self.scheduler == Scheduler::Cron {
             return Ok(());
@@ -236,7 +236,7 @@ fn runs_systemd() -> bool {
     Path::new("/run/systemd/system").exists()
 }
 
-/// The files that are missing or differ, with their new texts.
+/// The files that are missing or outdated, with their new contents.
 fn changed(place: &Place, tasks: &[&Task], context: &Context) -> Result<Vec<(PathBuf, String)>, Failure> {
     let mut changed = Vec::new();
     for task in tasks {

@@ -21,7 +21,7 @@ pub fn expect_keys(tasks: &[&Task], context: &Context) -> Result<(), Failure> {
         .hint("`lifeboat setup` makes a new one, and installs the schedule"))
 }
 
-/// Warns of what only the administrator can judge: a drop-in or a role of the machine may provide it.
+/// Warns about things a scheduled run may lack. Not errors: a drop-in or an instance role may supply them.
 pub fn warn(tasks: &[&Task], has_credentials: bool, context: &Context) -> Result<(), Failure> {
     let has_file =
         context.environment.path("HOME").is_some_and(|home| home.join(".aws/credentials").exists());

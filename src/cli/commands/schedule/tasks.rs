@@ -17,7 +17,7 @@ use crate::schedule::calendar::{Calendar, within};
 use crate::schedule::files::{Rights, Task, WATCH};
 use crate::store::directory_of;
 
-/// All runs, backups first.
+/// All scheduled tasks, backups first.
 pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
     let settings = context.settings()?;
     let mut tasks = Vec::new();
@@ -51,7 +51,7 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
             )?);
         }
     }
-    // A run that never starts cannot report that itself.
+    // Schedule `watch` too, because a task that never starts cannot report its own failure.
     if let Some(first) = tasks.first().filter(|_| !settings.channel.is_empty()) {
         let words = ["watch", "--once"].map(str::to_owned).to_vec();
         let watch = task(context, (WATCH.into(), words), &first.repository, "hourly".into(), false)?;
@@ -60,7 +60,7 @@ pub fn tasks(context: &Context) -> Result<Vec<Task>, Failure> {
     Ok(tasks)
 }
 
-/// The maintenance of a repository besides its backups: a verb, its arguments, and the schedule.
+/// A repository's maintenance tasks, each as a verb, its arguments and a schedule.
 fn upkeep(repository: &RepositorySettings, jobs: &[Job<'_>]) -> Vec<(&'static str, Vec<String>, String)> {
     let words = |line: &str| line.split(' ').map(str::to_owned).collect::<Vec<_>>();
     let names = |jobs: &mut dyn Iterator<Item = &Job<'_>>| jobs.map(|(name, _)| (*name).to_owned()).collect();
@@ -78,7 +78,7 @@ fn upkeep(repository: &RepositorySettings, jobs: &[Job<'_>]) -> Vec<(&'static st
     if let Some(every) =
         least(|job| job.objectives.check_every).into_iter().chain(read.map(|all| all / 2)).min()
     {
-        // Packs are read again after half the time, so that the next check is not late for any of them.
+        // Re-read packs after half the allowed time, so that none becomes overdue before the next check.
         let age = read.map(|all| words(&format!("--max-age {}", spell(all / 2)))).unwrap_or_default();
         found.push(("check", [words("check"), age].concat(), within(every, 5, 10)));
     }
@@ -111,7 +111,7 @@ fn task(
 ) -> Result<Task, Failure> {
     let settings = context.settings()?;
     let of = &settings.repository[repository];
-    // Configured programs may do anything.
+    // Configured programs may do anything, so they need full system rights.
     let has_program = of.passphrase_command.is_some()
         || settings.channel.values().any(|channel| !channel.program.is_empty());
     let rights = if needs_system || has_program {
@@ -127,7 +127,7 @@ fn task(
     Ok(Task { name, words, repository: repository.to_owned(), when, calendar, rights })
 }
 
-/// Converts `name` for use in file names of both cron and systemd.
+/// Escapes `name` for use in both cron and systemd file names.
 pub fn plain(name: &str) -> String {
     let spell = |byte: u8| match byte {
         b'a'..=b'z' | b'A'..=b'Z' | b'0'..=b'9' | b'-' | b'_' => char::from(byte).to_string(),

@@ -1,4 +1,4 @@
-//! The answers that only a person can give, from options or questions, and the resulting configuration.
+//! Collects the user's answers from options or prompts, and generates the configuration.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -21,7 +21,7 @@ pub const NEVER: &str = "never";
 pub const MARK: &str = "# Made by `lifeboat setup`";
 /// The file beside the configuration with the URL of the webhook.
 const HOOK_FILE: &str = "lifeboat.hook";
-/// Webhooks of known services; any other URL is a generic one.
+/// URL prefixes of known webhook services; any other URL is a generic webhook.
 const HOOKS: [(&str, &str); 4] = [
     ("https://hooks.slack.com/", "slack"),
     ("https://discord.com/", "discord"),
@@ -96,7 +96,7 @@ impl OwnKey {
 }
 
 pub struct Answers {
-    /// The configuration to write.
+    /// The path of the configuration to write.
     pub path: PathBuf,
     pub url: String,
     pub key: OwnKey,
@@ -195,7 +195,7 @@ impl Answers {
                     self.hook().map(|(file, _)| format!("file:{}", file.display())).unwrap_or_default();
                 let channel = format!("type = \"{kind}\"\nurl = {}\n", quoted(&file));
                 if kind == "healthchecks" {
-                    // Only backups send a sign of life: a check that succeeds must not stand in for one.
+                    // Only backups send heartbeats, so that a successful check cannot mask a missing backup.
                     text.push_str("notify = { to = [\"heartbeat\"] }\n");
                     format!("{channel}every = false\n\n[channel.heartbeat]\n{channel}")
                 } else {
@@ -260,7 +260,7 @@ fn paths(line: &str) -> Vec<PathBuf> {
     words.into_iter().chain([word]).filter(|word| !word.is_empty()).map(PathBuf::from).collect()
 }
 
-/// The address of a repository, with a directory as an absolute path.
+/// Normalises a repository URL, making a directory path absolute.
 fn address(typed: &str, context: &Context) -> Result<String, Failure> {
     if typed.is_empty() {
         return Err(Failure::usage("a place to back up to is needed").hint("name it with --repo"));
@@ -291,7 +291,7 @@ fn checked(sources: &[PathBuf], context: &Context) -> Result<Vec<PathBuf>, Failu
     sources.iter().map(whole).collect()
 }
 
-/// Quotes a text for TOML, whose escapes include those of JSON.
+/// Quotes a string for TOML, which accepts JSON's escapes.
 pub fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }

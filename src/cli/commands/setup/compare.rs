@@ -19,7 +19,7 @@ use crate::sys::command::{Finished, Input};
 use crate::sys::file::{atomic_write, read_bounded};
 use crate::text::{escape, format};
 
-/// The most files per job, and their greatest length.
+/// Maximum number of files per job, and maximum size of each.
 const FILES_MAX: usize = 100;
 const FILE_MAX_BYTES: u64 = 4 << 20;
 
@@ -56,7 +56,7 @@ pub fn compare(context: &Context) -> Result<(), Failure> {
             let is_changed = |now: fs::Metadata| now.ctime() >= began;
             match read_bounded(Path::new(file), FILE_MAX_BYTES) {
                 Ok(source) if source == back => same += 1,
-                // Somebody may be working with these files.
+                // Skip files that were changed or removed since the backup began.
                 _ if fs::metadata(file).map_or(true, is_changed) => {}
                 _ => {
                     let text = format!("{} was restored with other contents", escape::text(file));

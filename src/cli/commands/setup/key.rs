@@ -1,6 +1,7 @@
 //! Gives a recovered machine a key of its own, in place of the one that was lost with the old machine.
 //!
-//! The key's file is written after the repository has accepted it, so that an interrupted run is repeated.
+//! The key file is written only after the repository has accepted the key, so an interrupted step is redone
+//! on the next run.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -34,7 +35,7 @@ pub fn in_use(settings: &Settings) -> impl Iterator<Item = (&String, &Repository
     })
 }
 
-/// A step for each lost key, except those of the `new` repositories that are yet to be made.
+/// A step for each lost key, skipping the `new` repositories, which do not exist yet.
 pub fn missing(new: &[&String], context: &Context) -> Result<Vec<Step>, Failure> {
     let mut lost: BTreeMap<OwnKey, Vec<String>> = BTreeMap::new();
     for (name, repository) in in_use(context.settings()?) {
@@ -60,7 +61,7 @@ pub fn missing(new: &[&String], context: &Context) -> Result<Vec<Step>, Failure>
     Ok(lost.into_iter().map(step).collect())
 }
 
-/// Opens the repositories `names` with whatever key is given or typed, and lets `key` open them from now on.
+/// Opens the repositories `names` with any available key, and sets up `key` to open them from now on.
 pub fn replace(key: &OwnKey, names: &[String], context: &Context) -> Result<(), Failure> {
     let of = |name: &String| {
         let global = GlobalArgs { repo: Some(name.clone()), ..context.global.clone() };
@@ -103,7 +104,7 @@ pub fn replace(key: &OwnKey, names: &[String], context: &Context) -> Result<(), 
     names.iter().try_for_each(|name| leave_kit(&context.settings()?.repository[name], path, context))
 }
 
-/// Takes the line that `kit open` has added out of the configuration, which names `identity` instead.
+/// Removes the `passphrase_file` that `kit open` added, so that the configuration uses `identity`.
 fn leave_kit(repository: &RepositorySettings, identity: &Path, context: &Context) -> Result<(), Failure> {
     let Some(file) = repository.passphrase_file.as_ref().filter(|file| kits::is_unpacked(file)) else {
         return Ok(());

@@ -13,7 +13,7 @@ use crate::cli::secrets::OtherKeys;
 use crate::cli::settings::model::JobSettings;
 use crate::sys::file::absolute;
 
-/// The step that makes the kit, unless the last one is valid, up to date, and as the options ask.
+/// The step that creates the kit; `None` if the last kit is valid, up to date and matches the options.
 pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Result<Option<Step>, Failure> {
     if args.no_kit {
         return Ok(None);
@@ -51,7 +51,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     Ok(Some(Step { what, work: Work::Kit(words) }))
 }
 
-/// The last kit of this machine, if it is still there and no other file is asked for.
+/// This machine's last kit, if it still exists and `--kit` does not name another file.
 fn last(args: &Args, context: &Context) -> Option<(Note, Archive)> {
     let choice = context.other_repository(&Note::read(context)?.repository, &OtherKeys::default()).ok()?;
     if let Ok(client) = opening::store(context, &choice, false) {

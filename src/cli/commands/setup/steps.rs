@@ -22,12 +22,12 @@ use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private, create_private_dir, read_bounded};
 use crate::text::escape;
 
-/// The file in the state directory which says that a test message has arrived.
+/// Marker file in the state directory, written once a test message has been delivered.
 const FIRST_MESSAGE: &str = "first-message";
 const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 /// Exit statuses of a backup that is usable but incomplete.
 const IN_PART: [i32; 2] = [3, 6];
-/// Variables that would open the repository instead of the configuration.
+/// Environment variables that would override the configured repository or key.
 const KEYS: [&str; 5] = [
     "LIFEBOAT_REPO",
     "LIFEBOAT_IDENTITY_FILE",
@@ -38,7 +38,7 @@ const KEYS: [&str; 5] = [
 
 #[derive(Clone)]
 pub struct Step {
-    /// The action, in words that follow "cannot".
+    /// The action, phrased to follow "cannot" in error messages.
     pub what: String,
     pub work: Work,
 }
@@ -47,7 +47,7 @@ pub struct Step {
 pub enum Work {
     /// Creates an age identity in this file.
     Key(PathBuf),
-    /// Makes the repository at this address, for this key, or else that of the configuration.
+    /// Creates a repository at this URL, with the given key or else the configured key.
     Repository(String, Option<OwnKey>),
     /// Replaces a lost key of these repositories.
     NewKey(OwnKey, Vec<String>),
@@ -71,7 +71,8 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     let mut steps = match answers {
         Some(answers) => foundation(&answers.url, Some(&answers.key), context)?,
         None => {
-            // What was in use and is gone was lost, or its disk is not mounted: a new one would hide that.
+            // Create repositories only before the first backup. Later, a missing repository was lost or is
+            // not mounted, and creating a new one would hide that.
             let is_first = settings.job.keys().all(|job| is_new(&job));
             let (mut steps, mut new) = (Vec::new(), Vec::new());
             for (name, repository) in settings.repository.iter().filter(|_| is_first) {
@@ -118,7 +119,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     Ok(steps)
 }
 
-/// The key and the repository of a configuration that somebody has written, as far as they are missing.
+/// The steps that create the key and repository of a hand-written configuration, if they are missing.
 fn configured(name: &str, repository: &RepositorySettings, context: &Context) -> Result<Vec<Step>, Failure> {
     if repository.fingerprint.is_some() || has_repository(name, context)? {
         return Ok(Vec::new());
@@ -133,7 +134,7 @@ fn configured(name: &str, repository: &RepositorySettings, context: &Context) ->
     foundation(name, key.as_ref(), context)
 }
 
-/// The steps that make the repository at `url` and its `key`; the configuration has one if none is given.
+/// The steps that create `key` and the repository at `url`. Without `key`, the configured key is used.
 fn foundation(url: &str, key: Option<&OwnKey>, context: &Context) -> Result<Vec<Step>, Failure> {
     let no_key = key.map(OwnKey::path).filter(|path| !path.exists());
     let has_repository = has_repository(url, context)?;
@@ -173,7 +174,7 @@ fn has_repository(url: &str, context: &Context) -> Result<bool, Failure> {
 }
 
 impl Step {
-    /// Runs the step. Returns false if it was only partly successful, which was reported.
+    /// Runs the step. Returns false after a partial success, which the step has already reported.
     pub fn run(&self, passphrase: Option<&SecretText>, context: &Context) -> Result<bool, Failure> {
         match &self.work {
             Work::Key(path) => {
@@ -219,7 +220,7 @@ impl Step {
     }
 }
 
-/// The public key of the identity in `path`; that of an ssh key is in the file beside it.
+/// The public key of the identity in `path`; for an SSH key, the path of its `.pub` file.
 pub fn recipient(path: &Path) -> Result<String, Failure> {
     let text = read_bounded(path, IDENTITY_MAX_BYTES)?;
     let text = SecretText::new(String::from_utf8_lossy(&text).trim().to_owned());
@@ -227,7 +228,7 @@ pub fn recipient(path: &Path) -> Result<String, Failure> {
     Ok(Identity::parse(&text).map_or_else(|_| beside(), |identity| identity.to_recipient().to_string()))
 }
 
-/// Runs `init`, and shows what it says without its advice on the next command.
+/// Runs `init` and shows its output, minus the "Next:" hint.
 fn init(words: Vec<OsString>, context: &Context) -> Result<(), Failure> {
     announce(&words, context);
     let finished = compare::done(call(words, Input::Nothing, false, context)?, "init")?;

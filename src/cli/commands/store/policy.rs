@@ -1,11 +1,12 @@
 //! `lifeboat store policy`: the rights that each role needs in a bucket, as an IAM policy.
 //!
-//! The layout makes least privilege possible: a writer creates packs, segments, and snapshots and sessions of
-//! its own host, each only if the key is free (`s3:if-none-match`), and deletes nothing but its sessions.
+//! The layout makes least privilege possible. A writer can create packs, segments, and its own host's
+//! snapshots and sessions, but never overwrite an object (`s3:if-none-match`). It can delete only its own
+//! sessions.
 //!
-//! Where objects are locked, a writer also sets and renews retention, in the one mode and for no longer than
-//! the options say (a thief could otherwise lock a bucket full for a hundred years). Nobody gets
-//! `s3:BypassGovernanceRetention` nor a right over the bucket's own settings. Only the maintainer can delete
+//! With Object Lock, a writer can also set and renew retention, but only in the configured mode and up to the
+//! configured duration (a thief could otherwise fill the bucket and lock it for a hundred years). No role
+//! gets `s3:BypassGovernanceRetention` or may change the bucket's settings. Only the maintainer can delete
 //! versions; the maintainer and the restorer can read them, to view and recover past states.
 
 use serde_json::{Value, json};
@@ -94,7 +95,7 @@ fn policy(role: Role, host: &str, place: &Place<'_>, lock: Option<LockPolicy>) -
             statements.push(maker.allow("WarmUp", &["s3:RestoreObject"], &["packs/*"]));
             statements.push(maker.create("AddKeys", &["config", "keys/*", "evidence/*", "runbooks/*"]));
             statements.push(maker.allow("RemoveKeys", &["s3:DeleteObject"], &["keys/*"]));
-            // A record invalidates what a removed key signs, and verified packs are published again.
+            // Needed to record that a removed key's signatures are invalid, and to republish verified packs.
             statements.push(maker.create("Vouch", &["epochs/*", "index/*", "sessions/*"]));
             statements.push(maker.allow("EndSessions", &["s3:DeleteObject"], &["sessions/*"]));
             let lists = ["evidence/checks/verified/*"];
@@ -128,7 +129,8 @@ impl Maker<'_> {
         });
         if !self.prefix.is_empty() {
             let below = format!("{}*", self.prefix);
-            // S3 requires this right for a HEAD request, or reports a missing object as access denied.
+            // `IfExists`, because HEAD needs this right too; otherwise S3 reports a missing object as access
+            // denied.
             statement["Condition"] = json!({ "StringLikeIfExists": { "s3:prefix": [below] } });
         }
         statement
@@ -147,7 +149,7 @@ impl Maker<'_> {
         statement
     }
 
-    /// Allows retention in the configured mode and for the configured time, plus a day for wrong clocks.
+    /// Allows retention in the configured mode and for the configured time, plus a day for clock skew.
     fn lock(&self, sid: &str, lock: LockPolicy) -> Value {
         let days = lock.duration.as_secs().div_ceil(86_400) + 1;
         let mut statement = self.allow(sid, &["s3:PutObjectRetention"], LOCKED);
@@ -158,7 +160,7 @@ impl Maker<'_> {
         statement
     }
 
-    /// The rights that no role may have, whatever else it was allowed.
+    /// Denies the rights that no role may have, overriding any other grant.
     fn forbid(&self) -> Value {
         let actions = [
             "s3:BypassGovernanceRetention",

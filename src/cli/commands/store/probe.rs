@@ -26,12 +26,12 @@ struct Probed {
 }
 
 impl Probed {
-    /// Whether a repository is safe there.
+    /// Whether a repository is safe in this store.
     fn is_sound(&self) -> bool {
         self.findings.iter().all(|finding| finding.fault.is_none() || !finding.property.is_needed())
     }
 
-    /// Whether exactly one of several racing creates wins there.
+    /// Whether the store lets exactly one of several racing creates win.
     fn is_exclusive(&self) -> bool {
         let lacks = |one: &Finding| one.property == Property::ExclusiveCreate && one.fault.is_some();
         !self.findings.iter().any(lacks)
@@ -150,7 +150,7 @@ fn show(probed: &Probed, context: &Context) -> CommandResult {
     context.output.text(&format!("{}: {verdict}\n", escape::text(&probed.location)))
 }
 
-/// The bucket's default retention, and the result of locking an object for a moment.
+/// Adds rows for the bucket's default retention and for the result of briefly locking a test object.
 fn show_retention(features: &Features, table: &mut Table) {
     if let Some((mode, days)) = features.default_retention {
         let what = format!(

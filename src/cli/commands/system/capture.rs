@@ -117,7 +117,7 @@ fn write_directory(path: &Path, captured: &mut Captured) -> Result<(), Failure> 
         make(place.parent().unwrap_or(path))?;
         write(&place, &kept.bytes)?;
     }
-    // Written last: if it exists, the directory is complete.
+    // Write the state file last, so that its presence means the directory is complete.
     write(&path.join(FILE_NAME), &document(&captured.state)?)
 }
 

@@ -54,15 +54,15 @@ pub struct ChannelSettings {
     pub facility: Option<String>,
     /// Send every event, not only problems.
     pub every: Option<bool>,
-    /// Limit for one attempt.
+    /// Time limit for one attempt.
     #[serde(deserialize_with = "duration")]
     pub timeout: Option<Duration>,
-    /// Limit for all attempts.
+    /// Time limit for all attempts together.
     #[serde(deserialize_with = "duration")]
     pub give_up_after: Option<Duration>,
     pub ca_file: Option<PathBuf>,
     pub proxy: Option<String>,
-    /// Repeat messages that may have arrived.
+    /// Resend a message if it is unknown whether it arrived.
     pub repeat_in_doubt: Option<bool>,
     /// Chooses the templates.
     pub audience: Option<String>,
@@ -195,7 +195,7 @@ const NTFY: &[Field] = &[
     field("ack_token", SECRET, "A token for that topic, which is sent to all phones."),
 ];
 
-/// Syslog's facilities, by their numbers.
+/// Syslog facility names, indexed by facility code.
 pub const FACILITIES: &[&str] = &[
     "kern", "user", "mail", "daemon", "auth", "syslog", "lpr", "news", "uucp", "cron", "authpriv", "ftp",
     "ntp", "audit", "alert", "clock", "local0", "local1", "local2", "local3", "local4", "local5", "local6",

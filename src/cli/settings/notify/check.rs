@@ -29,7 +29,7 @@ pub fn check(file: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
     rules(file, mistakes);
 }
 
-/// `to` contains only names, so contacts, groups and channels must have different ones.
+/// Contacts, groups and channels must have distinct names, because `to` can refer to any of them.
 fn names(file: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
     let mut seen = BTreeSet::new();
     for (key, _) in ["contact", "group", "channel"].iter().flat_map(|sort| named(file, sort)) {
@@ -57,7 +57,7 @@ fn login(key: &Key<'_>, table: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
     }
 }
 
-/// Some channels need an address of the contact.
+/// Checks that a contact has the address that each of their channels needs.
 fn address(file: &DeTable<'_>, key: &Key<'_>, contact: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
     for (channel, span) in texts(contact.get("channels")) {
         let of = named(file, "channel").into_iter().find(|(key, _)| key.get_ref().as_ref() == channel);

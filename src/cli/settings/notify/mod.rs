@@ -1,4 +1,4 @@
-//! Notifications in `lifeboat.toml`: keys, values, mistakes, and the conversion for the notifier.
+//! Notification settings in `lifeboat.toml`: schema, validation, and conversion for the notifier.
 
 pub mod channel;
 pub mod check;
@@ -64,7 +64,7 @@ fn outcomes(words: &[String]) -> Vec<Outcome> {
     words.iter().filter_map(|word| Outcome::parse(word)).collect()
 }
 
-/// Converts a rule of a job, of a repository, or a general one.
+/// Converts a job, repository or global rule.
 pub fn rule(settings: &RuleSettings) -> Rule {
     let severity = |word: &Option<String>| word.as_deref().and_then(Severity::parse);
     let on = outcomes(&settings.on);
@@ -169,6 +169,6 @@ fn kind(settings: &ChannelSettings) -> Option<ChannelKind> {
 
 fn facility(word: &str) -> u8 {
     let at = FACILITIES.iter().position(|facility| *facility == word);
-    // There are 24.
+    // There are only 24 facilities, so the index fits. The fallback, 3, is `daemon`.
     at.and_then(|at| u8::try_from(at).ok()).unwrap_or(3)
 }

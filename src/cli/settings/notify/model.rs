@@ -47,13 +47,13 @@ pub const RULES: Kind = Kind::Rules(RuleSettings::KEYS);
 keys! {
     /// `[notify]`.
     pub struct NotifySettings {
-        /// How long a command waits at its end for deliveries (default: 20s).
+        /// How long a command waits for deliveries before it exits (default: 20s).
         wait: Option<Duration>,
-        /// After this time, a persisting failure is reported again (default: 24h).
+        /// After this time, an ongoing failure is reported again (default: 24h).
         repeat_after: Option<Duration>,
         /// How long finished events are kept (default: 30d).
         keep: Option<Duration>,
-        /// The time zone of contacts without one, such as "Europe/Berlin".
+        /// The default time zone for contacts, such as "Europe/Berlin".
         time_zone: Option<String> = ZONE,
         /// A page for acknowledging events, which messages link to; `{id}` and `{token}` are placeholders.
         ack_url: Option<String>,
@@ -64,15 +64,15 @@ keys! {
     pub struct RuleSettings {
         /// Names of contacts, groups and channels. This or `escalation` is required.
         to: Vec<String> = PEOPLE,
-        /// Outcomes to report (default: all but `started` and `ok`). The end of a failure is always reported
-        /// to the recipients of the failure.
+        /// Outcomes to report (default: all but `started` and `ok`). Anyone notified of a failure is always
+        /// notified when it is resolved.
         on: Vec<String> = OUTCOMES,
         /// Only these events: backup, check, copy, restore, replica, replica-sync, lock-audit, lock-extend,
         /// prune, runbook, runbook-step, drill, recovery, mass-change, schedule (default: any).
         events: Vec<String>,
         /// Only events of this severity or higher.
         min_severity: Option<String> = SEVERITY,
-        /// The severity for these people, which decides about quiet hours.
+        /// Overrides the severity for these recipients, which determines whether quiet hours apply.
         severity: Option<String> = SEVERITY,
         /// The escalation to follow if nobody acknowledges.
         escalation: Option<String> = Kind::Name(&["escalation"]),
@@ -80,7 +80,7 @@ keys! {
 
     /// `[contact.NAME]`.
     pub struct ContactSettings {
-        /// Their full name, for messages.
+        /// The contact's full name, for messages.
         full_name: Option<String>,
         /// A mail address, for channels of type email.
         email: Option<String> = MAIL_ADDRESS,
@@ -88,13 +88,13 @@ keys! {
         phone: Option<String> = PHONE_NUMBER,
         /// The id of a chat, for channels of type telegram.
         telegram: Option<String>,
-        /// Channels that reach them, the first choice first.
+        /// Channels that reach the contact, in order of preference.
         channels: Vec<String> [required] = Kind::Names(&["channel"]),
-        /// Use all channels at once, instead of the next only if one fails.
+        /// Use all channels at once, instead of falling back to the next when one fails.
         all_channels: bool,
-        /// The wording that they get (default: `personnel`).
+        /// The wording that the contact gets (default: `personnel`).
         audience: Option<String> = AUDIENCE,
-        /// Their time zone, such as "Europe/Berlin".
+        /// The contact's time zone, such as "Europe/Berlin".
         time_zone: Option<String> = ZONE,
         /// Quiet hours, in which less urgent messages wait.
         quiet: Vec<QuietSettings>,
@@ -102,11 +102,11 @@ keys! {
 
     /// `[[contact.NAME.quiet]]`.
     pub struct QuietSettings {
-        /// Their start, such as "22:00".
+        /// The start of the quiet hours, such as "22:00".
         from: String [required] = TIME_OF_DAY,
-        /// Their end, such as "07:00".
+        /// The end of the quiet hours, such as "07:00".
         until: String [required] = TIME_OF_DAY,
-        /// The days on which they start (default: all).
+        /// The days on which the quiet hours start (default: all).
         days: Vec<String> = Kind::Words(&DAYS),
         /// Messages of this severity or higher are sent anyway (default: `critical`).
         below: Option<String> = SEVERITY,
@@ -116,13 +116,13 @@ keys! {
     pub struct GroupSettings {
         /// Names of contacts, in order.
         members: Vec<String> [required] = Kind::Names(&["contact"]),
-        /// Notify them one after another until somebody acknowledges, instead of all at once.
+        /// Notify members one after another until somebody acknowledges, instead of all at once.
         on_call: bool,
-        /// How long each has to acknowledge (default: 15m).
+        /// How long each member has to acknowledge (default: 15m).
         ack_within: Option<Duration>,
-        /// How often the next member becomes the first, such as "7d".
+        /// How often the on-call order rotates, such as "7d".
         rotate_every: Option<Duration>,
-        /// The start of the first turn, such as "2026-01-05T09:00", in the time zone of [notify].
+        /// The start of the first shift, such as "2026-01-05T09:00", in the time zone of [notify].
         rotate_from: Option<String> = TIME,
     }
 
@@ -130,7 +130,7 @@ keys! {
     pub struct EscalationSettings {
         /// Whom to notify, step by step.
         step: Vec<StepSettings> [required],
-        /// How often to repeat it (default: never).
+        /// How many times to repeat the escalation (default: 0).
         repeat: u32 = Kind::Integer(0, 100),
     }
 
@@ -138,21 +138,21 @@ keys! {
     pub struct StepSettings {
         /// Names of contacts, groups and channels.
         to: Vec<String> [required] = PEOPLE,
-        /// How long they have to acknowledge (default: 15m).
+        /// How long the recipients have to acknowledge (default: 15m).
         ack_within: Option<Duration>,
     }
 
     /// `[template.NAME]`.
     pub struct TemplateSettings {
-        /// Events that it is for: backup, check, … (default: any).
+        /// Events that the template applies to: backup, check, … (default: any).
         events: Vec<String>,
-        /// Outcomes that it is for (default: any).
+        /// Outcomes that the template applies to (default: any).
         on: Vec<String> = OUTCOMES,
         /// The audience (default: any).
         audience: Option<String> = AUDIENCE,
-        /// The first line.
+        /// The first line of the message.
         title: Option<String> = WORDS,
-        /// Everything below it.
+        /// The body of the message.
         text: Option<String> = WORDS,
     }
 }

@@ -1,7 +1,7 @@
-//! Files, links and devices in the assembler, which go to the workers if the previous backup lacks them.
+//! The assembler's handling of files, links and devices. New and changed files go to the workers.
 //!
-//! A file with several names is read once. Device and inode numbers decide which names belong together, and
-//! only current ones: both numbers are reused, so an old pair could match a different file today.
+//! A file with several hard links is read once. Links are matched by their current device and inode numbers,
+//! never the previous backup's: both numbers are reused, so an old pair could now belong to a different file.
 
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -27,13 +27,13 @@ const BATCH_FILES: usize = 256;
 /// Files being read, and what is known about their links.
 #[derive(Default)]
 pub(super) struct Files<'c> {
-    /// Files with several names, by device and inode.
+    /// Hard-linked files, by device and inode.
     links: HashMap<(u64, u64), Linked>,
-    /// The entry of `links` that a file being read belongs to.
+    /// The key in `links` for each hard-linked file being read.
     reading: HashMap<Slot, (u64, u64)>,
-    /// Devices whose inode numbers are known to be reliable, or not.
+    /// Whether each device's inode numbers are reliable.
     reliable: HashMap<u64, bool>,
-    /// The previous backup's lines of the files being read.
+    /// The previous backup's tree line for each file being read.
     previous: HashMap<Slot, &'c [u8]>,
     /// Entries that the user named as sources.
     sources: HashSet<Slot>,
@@ -42,7 +42,7 @@ pub(super) struct Files<'c> {
 }
 
 impl Files<'_> {
-    /// True if all names with this inode are really one file: FUSE file systems may invent inode numbers.
+    /// True if the file has hard links that can be matched by inode. FUSE may invent inode numbers.
     fn is_one_file(&mut self, dir: &Folder, stat: &Stat) -> bool {
         let ask = || dir.open().is_ok_and(|dir| !dir.is_served_by_program());
         stat.nlink > 1 && *self.reliable.entry(stat.dev).or_insert_with(ask)
@@ -69,7 +69,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         if let Some(old) = old {
             self.files.previous.insert(slot, old.stored);
         }
-        // Numbered here, in the order of names, not when the file is read: numbers must not depend on timing.
+        // Assign the link group now, in name order, so that its number does not depend on read timing.
         self.maker.group(&listed.stat);
         if is_source {
             self.files.sources.insert(slot);
@@ -88,7 +88,7 @@ impl<'c> Assembler<'_, '_, 'c> {
                     let entry = self.maker.file(&job.name, read);
                     return self.resolve_file(slot, entry);
                 }
-                // Not read yet, or changed since it was.
+                // The file has not been read yet, or has changed since it was read.
                 Some(Linked::Read(_)) | None => {
                     self.files.links.insert(link, Linked::Waiting(Vec::new()));
                     self.files.reading.insert(slot, link);
@@ -108,7 +108,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         Ok(())
     }
 
-    /// Reuses the previous backup's entry, with today's link group.
+    /// Reuses the previous backup's entry, updating its hard link group.
     fn reuse(&mut self, slot: Slot, listed: &Listed, old: EntryRecord<'c>) -> Result<(), BackupError> {
         let group = self.maker.group(&listed.stat);
         let state = match group.filter(|group| !is_in_group(old.line, *group)) {
@@ -184,7 +184,8 @@ impl<'c> Assembler<'_, '_, 'c> {
         let Some(node) = self.nodes.get_mut(&slot.0) else { return Err(BackupError::Worker) };
         let name = node.slots[slot.1].name.clone();
         let key = StatKey::of(&read.stat);
-        // `trusted` was decided before the file was read; a change since then is not reliably visible.
+        // `trusted` was set before the read. Clear it if the file has changed since, or could change
+        // unnoticed.
         node.slots[slot.1].trusted &= node.slots[slot.1].key == key && read.tells_changes();
         node.slots[slot.1].key = key;
         if let Some(fault) = &read.fault {
@@ -208,8 +209,8 @@ impl<'c> Assembler<'_, '_, 'c> {
         self.resolve_file(slot, entry)
     }
 
-    /// Records a file that was read. If its entry equals the previous one, it counts as unmodified: files
-    /// that were written just before a backup are always read again by the next one.
+    /// Records a file that was read, counting it as unmodified if its entry equals the previous one. This
+    /// happens because a file written just before one backup is always read again by the next.
     fn resolve_file(&mut self, slot: Slot, entry: Entry) -> Result<(), BackupError> {
         if let Some(old) = self.files.previous.remove(&slot)
             && let Ok(old) = decode_entry(old, 1)
@@ -225,7 +226,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             && let Some(Linked::Waiting(mut waiting)) = self.files.links.remove(&link)
             && let Some((next, _)) = waiting.pop()
         {
-            // This name may have vanished or be unreadable while another name of the same file is fine.
+            // Try another hard link, which may be readable even though this one is not.
             self.files.reading.insert(next.slot, link);
             self.files.links.insert(link, Linked::Waiting(waiting));
             self.context.jobs.send(Job::Batch(vec![next])).map_err(|_| self.worker_error())?;

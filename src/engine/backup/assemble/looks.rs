@@ -1,13 +1,13 @@
-//! Second looks: find files that were renamed or moved while the backup ran.
+//! Rescans ("looks") that find files renamed or moved during the backup.
 //!
-//! A file that is renamed after its directory was listed and before it is read is found under neither name,
-//! and one that is moved into a directory that was already listed is missed: mail marked as read, rotated
-//! logs, whole directories. All of these change the time stamps of a directory. So, after the walk, each
-//! directory whose time stamps differ from those at its listing is listed again, and whatever the snapshot
-//! lacks is added. A directory from which entries vanish even then is listed a few more times; if it never
-//! settles, its tree is marked incomplete, and the snapshot is partial.
+//! The walk misses a file that is renamed between being listed and being read, or moved into a directory that
+//! was already listed. This happens to mail marked as read, rotated logs and whole directories. Every such
+//! move changes a directory's timestamps, so after the walk each directory with changed timestamps is listed
+//! again, and anything missing is added. If entries keep vanishing, the directory is listed a few more times;
+//! if it never settles, its tree is marked incomplete and the snapshot is partial.
 //!
-//! By then such a directory's tree and those above are stored. The lines in the catalogue rebuild them.
+//! The trees of the directory and its ancestors are already stored by then, so they are rebuilt from the
+//! lines in the catalogue.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
@@ -25,23 +25,23 @@ use crate::repo::tree::{Entry, LeftOut, decode_directory, decode_entry};
 use crate::sys::path::Place;
 use crate::sys::stat::{FileKind, Stat};
 
-/// How often a directory is listed again, at most.
+/// Maximum number of rescans of a directory.
 const LOOKS_MAX: usize = 10;
 
-/// The state of the second looks.
+/// The state of the rescans.
 #[derive(Default)]
 pub(super) struct Looks {
     /// The directories that were listed.
     visited: Vec<Visited>,
     /// Entries that vanished and have not been found since, by inode number.
     missed: BTreeMap<u64, Vec<u8>>,
-    /// The directories from which an entry vanished since the last look.
+    /// The directories from which an entry has vanished since the last scan.
     stirred: BTreeSet<Vec<u8>>,
-    /// Directories reopened in this look, by path.
+    /// Directories reopened in this rescan, by path.
     reopened: BTreeMap<Vec<u8>, u64>,
     /// The inode numbers of directories that have moved since they were listed.
     gone: HashSet<u64>,
-    /// The entry of `/`, whose tree is stored.
+    /// The entry of `/`, once its tree is stored.
     pub(super) top: Option<(Entry, StatKey)>,
 }
 
@@ -52,7 +52,7 @@ struct Visited {
     ino: u64,
     mtime: Timestamp,
     ctime: Timestamp,
-    /// Whether every change after the listing is visible in its time stamps.
+    /// Whether any change after the listing is sure to alter the directory's timestamps.
     is_settled: bool,
 }
 
@@ -70,11 +70,11 @@ impl Visited {
 }
 
 impl Looks {
-    /// Remembers the directory `path` as `scanned`.
+    /// Records the state in which the directory `path` was listed.
     pub(super) fn visit(&mut self, scanned: &Scanned, path: &[u8]) {
         let (place, stat) = (scanned.dir.place(), &scanned.stat);
         let Some(filter) = scanned.filter.as_ref().filter(|_| scanned.contents.is_none()) else { return };
-        // A directory that is read from a file system's snapshot does not change.
+        // Skip directories read from a file system snapshot, which cannot change.
         if place.path() == path {
             self.visited.push(Visited {
                 place: place.clone(),
@@ -129,7 +129,7 @@ impl<'c> Assembler<'_, '_, 'c> {
                 // If the directory itself has vanished, its parent has changed as well.
                 let Ok(scanned) = self.context.walk.list_again(&dir.place, &dir.filter) else { continue };
                 let path = dir.place.path();
-                // A file that is renamed while a long directory is read may be listed under neither name.
+                // A file renamed while a large directory is being listed may appear under neither name.
                 if Stat::of_path(&path).is_ok_and(|now| now.ctime != scanned.stat.ctime) {
                     self.looks.stirred.insert(path.clone());
                 }
@@ -215,7 +215,8 @@ impl<'c> Assembler<'_, '_, 'c> {
         Some(Frame { node: number, scanned, old, old_at: 0 })
     }
 
-    /// Creates nodes for the stored directory `path` and its parents; returns its number. Close it last.
+    /// Recreates nodes for the stored directory `path` and its ancestors, and returns its node number. The
+    /// caller must close the nodes afterwards.
     fn reopen(&mut self, path: &[u8]) -> Option<u64> {
         if let Some(number) = self.looks.reopened.get(path) {
             return Some(*number);
@@ -266,7 +267,8 @@ impl<'c> Assembler<'_, '_, 'c> {
     }
 }
 
-/// Removes the entry `name`, now another one, from `slots`; false for a directory reopened separately.
+/// Drops the old entry `name` from `slots` to make way for a new one. Returns false if the entry is a
+/// directory that was reopened separately.
 fn replace(slots: &mut [EntrySlot<'_>], name: &[u8]) -> bool {
     let Ok(at) = slots.binary_search_by(|slot| slot.name.as_slice().cmp(name)) else { return true };
     if matches!(slots[at].state, EntryState::Pending) {
@@ -276,7 +278,7 @@ fn replace(slots: &mut [EntrySlot<'_>], name: &[u8]) -> bool {
     true
 }
 
-/// The record of a directory, and what its tree leaves out.
+/// Decodes a directory's record and its list of omitted entries.
 fn decode(stored: &[u8]) -> Option<(DirRecord<'_>, LeftOut)> {
     let record = DirRecord::decode(stored)?;
     let (_, left_out) = decode_directory(record.left_out).ok()?;
@@ -289,7 +291,8 @@ fn keep_missing(scanned: &mut Scanned, record: &DirRecord<'_>, left_out: &LeftOu
     let has = |name: &[u8]| {
         scanned.entries.binary_search_by(|found| found.listed.name.as_slice().cmp(name)).is_ok()
     };
-    // Included under its new name, because something inside may have been missed during the renaming.
+    // Renamed files are skipped. A renamed directory is backed up again under its new name, because the
+    // rename may have hidden part of its contents.
     let renamed: BTreeMap<u64, &StatKey> =
         had.iter().filter(|old| !has(old.name)).map(|old| (old.key.ino(), &old.key)).collect();
     scanned.entries.retain(|Found { listed, .. }| {

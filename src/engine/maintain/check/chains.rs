@@ -1,9 +1,9 @@
 //! Checks snapshots: each can be opened and is signed, and each host's snapshots form one chain without gaps
 //! or forks.
 //!
-//! The chain is found by the hashes that the records name, never by times. `prune` deletes forgotten
-//! snapshots, which leaves gaps in the chains. Its ledger says which snapshots from before the last
-//! collection must exist; the chains say so for later ones.
+//! Chains follow the hashes in the records, never timestamps. `prune` deletes forgotten snapshots, which
+//! leaves gaps in the chains. So missing snapshots are detected with its ledger if they predate the last
+//! collection, and with the chains otherwise.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
@@ -104,7 +104,7 @@ pub fn check_snapshots(
     Ok(snapshots)
 }
 
-/// Checks that all segments which the snapshot counts exist, and that the last is the one it names.
+/// Checks the session's segments against the count and last hash recorded in the snapshot.
 fn check_segments_of(snapshot: &Snapshot, sessions: &Sessions, key: &str, findings: &mut Findings) {
     let links = sessions.get(&snapshot.id).map_or(&[][..], Vec::as_slice);
     let last = links.last().map(|link| link.hash);
@@ -119,12 +119,13 @@ fn check_segments_of(snapshot: &Snapshot, sessions: &Sessions, key: &str, findin
     findings.damage("snapshot-segments", key, what, SEGMENT_ADVICE);
 }
 
-/// Snapshots of one host whose predecessor is lost; `links` are all that are stored, with their hashes.
+/// Finds snapshots whose predecessor is lost. `links` holds all stored snapshots of one host.
 pub fn gaps<'a>(links: &[(&'a Snapshot, ObjectHash)], visibility: &Visibility) -> Vec<&'a Snapshot> {
     let (settled, ledger) = (visibility.epoch.settled, &visibility.ledger);
     let is_recorded = |one: &Snapshot| one.epoch < settled || settled > 0 && ledger.contains(&one.id);
-    // Those since the last collection: the first of them may follow one that the collection has deleted. Its
-    // number does not tell, because several machines may have the host's name, and each counts its own.
+    // Consider only snapshots made since the last collection. The earliest may follow a snapshot that the
+    // collection deleted. Sequence numbers cannot identify the earliest, because several machines may share a
+    // host name, each with its own counter.
     let since = || links.iter().filter(|(snapshot, _)| !is_recorded(snapshot));
     let all: HashSet<ObjectHash> = links.iter().map(|(_, hash)| *hash).collect();
     let recent: HashSet<ObjectHash> = since().map(|(_, hash)| *hash).collect();
@@ -162,7 +163,7 @@ fn check_chain(
             findings.explain(finding, format!("{} {text}", more.join(", ")));
         }
         findings.concerns(finding, more.into_iter().chain([what]));
-        // Nothing follows these, so only the acceptance can tell later that they were there.
+        // No snapshot refers to the chain ends, so record them on acceptance to detect their later loss.
         let ends = links.iter().filter(|link| !followers.contains_key(&Some(link.hash)));
         findings.notes(finding, ends.map(|end| witness(&end.snapshot)));
     }
@@ -182,15 +183,15 @@ fn check_chain(
     }
 }
 
-/// The text by which the acceptance of a gap remembers that `snapshot` was there.
+/// The note saved with an accepted gap to record that `snapshot` existed at the time.
 fn witness(snapshot: &Snapshot) -> String {
     format!("{WITNESS}{} {}", snapshot.epoch, snapshot.id)
 }
 
 const WITNESS: &str = "there ";
 
-/// The ids of snapshots that were there when a gap was accepted, and are gone. Those from before the last
-/// collection may have been forgotten; its ledger tells about them.
+/// The ids of snapshots that have disappeared since a gap was accepted. Skips snapshots from before the last
+/// collection: they may have been forgotten, and the ledger covers them.
 fn lost_since(accepted: Option<&BTreeSet<String>>, links: &[Link], settled: u64) -> Vec<String> {
     let is_lost = |text: &&str| {
         let epoch = text.split_once(' ').and_then(|(epoch, _)| epoch.parse::<u64>().ok());
@@ -201,7 +202,7 @@ fn lost_since(accepted: Option<&BTreeSet<String>>, links: &[Link], settled: u64)
     witnesses.filter(is_lost).filter_map(|text| Some(text.split_once(' ')?.1.to_owned())).collect()
 }
 
-/// If the end of a chain was cut off, only a machine that remembers the end can notice.
+/// Detects truncated chains, which only a machine that remembers the chain's head can do.
 fn check_heads(
     checking: &Checking<'_>,
     hosts: &BTreeMap<String, Vec<Link>>,

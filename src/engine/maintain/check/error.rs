@@ -1,4 +1,4 @@
-//! Errors that end a check. Damage that it finds is not an error.
+//! Errors that abort a check. Damage is reported as a finding, not as an error.
 
 use crate::base::error_kind::ErrorKind;
 use crate::repo::read::ReadError;
@@ -11,7 +11,7 @@ pub enum CheckError {
     Store(#[from] StoreError),
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
-    /// A part cannot be read, for a reason other than damage.
+    /// A read failed for a reason other than damage.
     #[error("the check cannot continue")]
     Read(#[source] ReadError),
     #[error("interrupted")]

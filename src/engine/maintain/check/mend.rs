@@ -18,8 +18,8 @@ use crate::repo::snapshot::host_for_key;
 use crate::store::key::Key;
 use crate::sys::process;
 
-/// Verifies `packs` and publishes their contents; returns how many are in the index again. Damaged and cold
-/// packs are left out, and so are all if the repository is read-only.
+/// Verifies and re-indexes `packs`, skipping damaged and cold ones. Returns the number re-indexed, or 0 if
+/// publishing fails, as it does in a read-only repository.
 pub fn mend(checking: &Checking<'_>, packs: &[PackName]) -> Result<usize, CheckError> {
     let known: HashMap<PackName, PackRow> =
         checking.repository.index().packs().into_iter().map(|pack| (pack.name, pack)).collect();
@@ -39,7 +39,7 @@ pub fn mend(checking: &Checking<'_>, packs: &[PackName]) -> Result<usize, CheckE
     Ok(if is_published { count } else { 0 })
 }
 
-/// Adds the contents of `pack`, if every chunk in it is right.
+/// Adds the contents of `pack` to `rows` if all its chunks are intact.
 fn add(checking: &Checking<'_>, pack: &PackRow, rows: &mut SegmentRows) -> Result<bool, CheckError> {
     let repository = checking.repository.repository();
     let key = Key::new(pack_key(&pack.name))?;

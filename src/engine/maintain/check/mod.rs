@@ -1,8 +1,8 @@
 //! Finds every kind of damage in a repository.
 //!
-//! The check goes from the outside in: names and sizes of objects, the signed index, the chains of
-//! snapshots, on request every byte of the packs, and last the trees, which show the consequences of each
-//! damage. Everything that the current role cannot check is reported, never skipped silently.
+//! The check works from the outside in: object names and sizes, the signed index, the snapshot chains, every
+//! byte of the packs (on request), and finally the trees, which show what the damage affects. Anything that
+//! the current role cannot check is reported, never skipped silently.
 
 pub mod chains;
 pub mod error;
@@ -58,9 +58,9 @@ pub struct CheckOptions {
     pub read_data: ReadData,
     /// Read only packs that have not been read completely for this long.
     pub max_age: Option<Duration>,
-    /// Start no pack after this moment.
+    /// Deadline after which no further pack is started.
     pub until: Option<Instant>,
-    /// Only read packs, and check nothing else: one other run does that for all parts.
+    /// Only read packs: a separate run does the remaining checks once for all shards.
     pub is_shard: bool,
 }
 
@@ -73,7 +73,7 @@ pub struct Checking<'a> {
     pub threads: usize,
     /// The current time, for the age of sessions.
     pub now: Timestamp,
-    /// True if a past state of the repository is checked: this machine's records are newer.
+    /// True when checking a past state of the repository, which predates this machine's local records.
     pub is_past: bool,
 }
 
@@ -173,7 +173,7 @@ fn read(
 }
 
 #[cfg(test)]
-// Floors do not import their neighbours, not even in tests, so the same file is included twice.
+// Modules on the same floor may not import each other, even in tests, so this file is included twice.
 #[allow(clippy::duplicate_mod)]
 #[path = "../../browse/fixture.rs"]
 pub(super) mod fixture;

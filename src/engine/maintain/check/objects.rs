@@ -27,9 +27,9 @@ use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
 use crate::text::format;
 
-/// Older sessions are mentioned in the report.
+/// Sessions older than this are mentioned in the report.
 const STALE_SECONDS: i64 = 7 * 24 * 3600;
-/// Most unknown objects listed by name; all are counted.
+/// Maximum number of unknown objects listed by name; the rest are only counted.
 const UNKNOWN_MAX: u64 = 100;
 
 #[derive(Debug, Default)]
@@ -91,7 +91,7 @@ fn is_known(key: &str) -> bool {
             .any(|prefix| key.starts_with(prefix))
 }
 
-/// Counts a slot. Its spare copy shows whether it is intact.
+/// Counts a key slot and checks its name. `check_spares` checks its contents.
 fn check_slot(meta: &ObjectMeta, name: &str, findings: &mut Findings) {
     findings.counts.slots += 1;
     if SlotName::parse(name).is_none() {
@@ -184,8 +184,8 @@ pub fn check_packs(checking: &Checking<'_>, listing: &Listing, findings: &mut Fi
     }
 }
 
-/// Reports packs that no segment describes, or only those `used` by snapshots, if that is known. Adds them
-/// to the index again if `may_mend`. Returns true if snapshots need any of them.
+/// Reports packs that no segment describes: as damage if they are in `used`, otherwise as a warning.
+/// Re-indexes the used packs if `may_mend`. Returns true if snapshots need any of the reported packs.
 pub fn check_strays(
     checking: &Checking<'_>,
     listing: &Listing,
@@ -199,9 +199,9 @@ pub fn check_strays(
     strays.sort_unstable();
     let is_used = |name: &PackName| used.is_some_and(|used| used.contains(name));
     let (needed, mut idle): (Vec<PackName>, Vec<PackName>) = strays.into_iter().partition(is_used);
-    // Garbage collection knows these, and will delete them.
+    // Skip packs that garbage collection is already going to delete.
     idle.retain(|name| !listing.standing.excluded.contains(name));
-    // Not as paths, which are those of lost files.
+    // Name the packs in the text, because a finding's `paths` are reserved for lost files.
     let names = |packs: &[PackName]| packs.iter().take(5).map(pack_key).collect::<Vec<_>>().join(", ");
     if !needed.is_empty() {
         let count = format::counted(

@@ -37,14 +37,14 @@ use crate::store::refetch::with_refetch;
 use crate::sys::parallel;
 use crate::text::format;
 
-/// Most bytes of packs in memory, encrypted and decrypted; a larger pack is read alone.
+/// Memory budget for packs, encrypted plus decrypted; a larger pack is read alone.
 const BUDGET_BYTES: u64 = 512 << 20;
 
 enum Fault {
-    /// It cannot be read because it is in cold storage, which is not damage.
+    /// The pack is in cold storage and cannot be read. This is not damage.
     Cold,
     Whole(&'static str, String),
-    /// A part is damaged; the lost data is recorded separately.
+    /// Part of the pack is damaged; the lost blocks are recorded separately.
     Part(&'static str, String),
     Block(u32, String),
     Chunk(ChunkId),
@@ -146,7 +146,7 @@ pub fn recall(checking: &Checking<'_>, listing: &Listing, findings: &mut Finding
     }
 }
 
-/// Skips packs in cold storage, and reports that: reading them must be requested and paid for first.
+/// Skips and reports packs in cold storage, which need a paid retrieval before they can be read.
 fn leave_cold(
     checking: &Checking<'_>,
     chosen: &mut Vec<PackRow>,
@@ -267,7 +267,7 @@ fn read_pack(checking: &Checking<'_>, pack: &PackRow, sums: &Sums) -> Result<Rea
             read.faults.push(whole("pack-missing", error.to_string()));
             return Ok(read);
         }
-        // It was moved to cold storage since the last query.
+        // The pack was moved to cold storage since the last query.
         Err(Unread::Store(StoreError::Cold { .. })) => {
             read.bytes = 0;
             read.faults.push(Fault::Cold);
@@ -300,8 +300,8 @@ fn read_pack(checking: &Checking<'_>, pack: &PackRow, sums: &Sums) -> Result<Rea
     Ok(read)
 }
 
-/// The plaintext of a damaged pack from an intact replica. Returned only if that copy could replace all
-/// others, because only then the damage is gone; the replacement was already reported.
+/// Heals a damaged pack from an intact replica. Returns the plaintext only if every bad copy was replaced,
+/// since otherwise damage remains. The replacement has already been reported.
 fn whole_from_copies(
     checking: &Checking<'_>,
     pack: &PackRow,

@@ -1,7 +1,7 @@
-//! Records damaged places in the store, and determines the lost chunks.
+//! Records damaged locations in the store, and determines which chunks are lost.
 //!
-//! A chunk may be in several packs, and is lost only if all of them are damaged there. This takes two passes
-//! over the index, only made if there is damage, so that memory grows with the damage and not with the
+//! A chunk may be in several packs, and is lost only if every copy is damaged. If there is damage, lost
+//! chunks are found in two passes over the index, so that memory use grows with the damage and not with the
 //! repository.
 
 use std::collections::{HashMap, HashSet};
@@ -12,7 +12,7 @@ use crate::index::rows::Location;
 use crate::maintain::check::report::FindingId;
 use crate::repo::damage::{BadPack, KnownDamage};
 
-/// Damaged places, with the finding for each.
+/// Damaged locations, with the finding for each.
 #[derive(Debug, Default)]
 pub struct Damage {
     packs: HashMap<PackName, FindingId>,
@@ -64,7 +64,7 @@ impl Damage {
         self.read.contains(pack)
     }
 
-    /// The known damage after this check; `before` was known earlier, and `stored` lists the existing packs.
+    /// Merges this check's results with the damage known `before`. `stored` lists the existing packs.
     pub fn known(&self, before: &KnownDamage, stored: &HashMap<PackName, u64>) -> KnownDamage {
         let mut known = before.clone();
         known.packs.retain(|pack, _| stored.contains_key(pack) && !self.read.contains(pack));
@@ -92,8 +92,8 @@ impl Damage {
         by_pack.or_else(by_block).or_else(|| self.chunks.get(&(place.pack, *id))).copied()
     }
 
-    /// The chunks of `index` that are lost because of this damage. Of several findings that cost a chunk, it
-    /// is put down to one that is not `accepted`, because that is news.
+    /// The chunks of `index` that are lost to this damage. If several findings affect a chunk, one that is
+    /// not `accepted` takes precedence, so that the loss is reported as new.
     pub fn lost_chunks(&self, index: &Index, accepted: &HashSet<FindingId>) -> LostChunks {
         let mut lost: HashMap<ChunkId, FindingId> = HashMap::new();
         if self.is_empty() {

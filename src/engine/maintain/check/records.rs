@@ -1,5 +1,5 @@
-//! Checks what the repository keeps for people: runbooks and configurations, with which a recovery begins,
-//! and on request the evidence of runs and drills.
+//! Checks the records kept for operators: the runbooks and configurations needed to start a recovery and, on
+//! request, the evidence of runs and drills.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -13,7 +13,7 @@ use crate::repo::noted;
 use crate::store::key::Key;
 use crate::sys::parallel;
 
-/// Records read at once: on a distant store each costs a round trip.
+/// Number of concurrent reads: on a remote store each record costs a round trip.
 const READERS: usize = 16;
 const ADVICE: &str = "put the object back from another copy of the repository, or write the file into the \
                       repository again; `--accept` and its name say that it is not needed";
@@ -42,7 +42,7 @@ pub fn check_records(
     });
     for (key, error) in keys.iter().zip(read) {
         let Some(error) = error? else { continue };
-        // A key that is too small, or a record that was cleared away, is no damage.
+        // A key without the required role, or a record deleted since the listing, is not damage.
         if error.kind() == ErrorKind::Damage {
             findings.damage("record-damaged", key.as_str(), chain(&error), ADVICE);
         }
@@ -60,6 +60,6 @@ fn check_noted(history_dir: &Path, published: &BTreeSet<&str>, findings: &mut Fi
             ADVICE,
         );
     }
-    // Without the note, only a later loss goes unnoticed.
+    // Best effort: at worst, a later loss of these records goes unnoticed.
     let _ = noted::note(history_dir, published.iter().map(|key| (*key).to_owned()));
 }

@@ -12,13 +12,13 @@ use crate::repo::verified::VerifiedPacks;
 use crate::text::format;
 
 pub const CHECK_SCHEMA: &str = "lifeboat.check/1";
-/// The consequence of a finding without any. It speaks of this finding only: others may cost snapshots.
+/// Consequence text for a harmless finding. Says "by this" because other findings may involve losses.
 pub const NO_LOSS: &str = "nothing is lost by this";
-/// Most snapshots and paths listed for one finding; all are counted.
+/// Maximum snapshots and paths listed per finding; the rest are only counted.
 const NAMED_MAX: usize = 20;
-/// Most lost files listed; all are counted.
+/// Maximum lost files listed; the rest are only counted.
 const LOST_MAX: usize = 1000;
-/// Most findings kept; all are counted.
+/// Maximum findings kept; the rest are only counted.
 const FINDINGS_MAX: usize = 10_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -54,17 +54,17 @@ pub struct Finding {
     pub what: String,
     pub consequence: Consequence,
     pub advice: String,
-    /// The damaged parts of the object, if `what` does not say exactly what is damaged. Who accepts the
-    /// finding accepts them, and not what is damaged there later.
+    /// The damaged parts of the object, if `what` does not identify them. Accepting the finding covers only
+    /// these parts, not later damage to the same object.
     #[serde(skip)]
     pub parts: BTreeSet<String>,
-    /// Noted when the finding is accepted, for later checks.
+    /// Notes saved for later checks when the finding is accepted.
     #[serde(skip)]
     pub witnesses: BTreeSet<String>,
 }
 
 impl Finding {
-    /// The name under which it is accepted. A pack's damage may be found in several ways.
+    /// The key under which an acceptance is stored. Codes that can describe the same pack damage share a key.
     fn key(&self) -> String {
         let code = match self.code {
             "pack-swapped" | "block-damaged" | "chunk-mismatch" => "pack-damaged",
@@ -114,24 +114,24 @@ pub struct CheckReport {
     pub schema: &'static str,
     /// The problems, in the order in which they were found.
     pub findings: Vec<Finding>,
-    /// Number of findings of damage, including unlisted ones.
+    /// Number of damage findings, including unlisted ones.
     pub damage_count: u64,
     pub warning_count: u64,
     /// Remarks that may be of interest, although nothing is wrong.
     pub remarks: Vec<String>,
     /// Parts that could not be checked, with the reason.
     pub unchecked: Vec<String>,
-    /// Whether the key's role cannot read snapshots, so that none was checked.
+    /// True if no snapshot was checked because the key's role cannot read snapshots.
     #[serde(skip)]
     pub lacks_key: bool,
     pub counts: CheckCounts,
     /// The first thousand files with lost contents.
     pub lost_files: Vec<LostFile>,
-    /// Number of such files; a file in several snapshots counts once.
+    /// Number of files with lost contents; a file in several snapshots counts once.
     pub lost_file_count: u64,
     /// Directories whose list of files is lost, with everything below them.
     pub lost_directory_count: u64,
-    /// Ids of snapshots of which nothing can be restored.
+    /// Ids of snapshots that are completely lost.
     pub lost_snapshots: BTreeSet<String>,
     /// The known damage, to be recorded for later checks and backups.
     #[serde(skip)]
@@ -144,10 +144,10 @@ pub struct CheckReport {
 #[derive(Clone, Debug, Default, Serialize)]
 pub struct Readings {
     pub coverage: Coverage,
-    /// All readings, including this run's.
+    /// All verified packs, including those from this run.
     #[serde(skip)]
     pub verified: VerifiedPacks,
-    /// This run's readings, to be recorded for later ones.
+    /// Packs verified in this run, to be recorded for later runs.
     #[serde(skip)]
     pub fresh: VerifiedPacks,
 }
@@ -177,7 +177,7 @@ impl CheckReport {
         }
     }
 
-    /// True if all damage was found by reading packs, in this run or an earlier one that is remembered.
+    /// True if all damage was found by reading pack contents, in this run or an earlier one.
     pub fn is_of_contents(&self) -> bool {
         let is_known =
             |one: &Finding| pack_name(&one.object).is_some_and(|name| self.known.packs.contains_key(&name));
@@ -199,7 +199,7 @@ impl CheckReport {
         if lost.is_empty() { "no file loses contents".into() } else { lost.join(", ") }
     }
 
-    /// `Damage` if any was found, and `Key` if no snapshot could be read.
+    /// `Damage` if damage was found; otherwise `Key` if the key cannot read snapshots.
     pub fn failure(&self) -> Option<ErrorKind> {
         if self.damage_count > 0 { Some(ErrorKind::Damage) } else { self.lacks_key.then_some(ErrorKind::Key) }
     }
@@ -256,7 +256,7 @@ impl Findings {
         advice: &str,
     ) -> FindingId {
         if self.list.len() >= FINDINGS_MAX {
-            // It is only counted; its consequences are added to the last listed finding.
+            // Past the limit, a finding is only counted; its consequences go to the last listed finding.
             return FINDINGS_MAX as u32 - 1;
         }
         let consequence = Consequence::default();
@@ -273,14 +273,14 @@ impl Findings {
         }
     }
 
-    /// Adds damaged parts of the object of `finding`, each named so that it is not confused with another.
+    /// Records which parts of the object `finding` covers. Each part needs a unique name.
     pub fn concerns(&mut self, finding: FindingId, parts: impl IntoIterator<Item = String>) {
         if let Some(finding) = self.list.get_mut(finding as usize) {
             finding.parts.extend(parts);
         }
     }
 
-    /// Adds what is to be noted if `finding` is accepted.
+    /// Adds notes to be saved if `finding` is accepted.
     pub fn notes(&mut self, finding: FindingId, witnesses: impl IntoIterator<Item = String>) {
         if let Some(finding) = self.list.get_mut(finding as usize) {
             finding.witnesses.extend(witnesses);
@@ -307,14 +307,14 @@ impl Findings {
         }
     }
 
-    /// Records that nothing of `snapshot` can be restored, because of `finding`.
+    /// Records that `snapshot` is completely lost because of `finding`.
     pub fn loses_snapshot(&mut self, finding: FindingId, snapshot: &str) {
         self.costs_snapshot(finding, snapshot);
         self.explain(finding, "the snapshot cannot be restored");
         self.lost_snapshots.insert(snapshot.to_owned());
     }
 
-    /// Records that the entry at `path` is lost, wholly or partly, by `finding`.
+    /// Records that the entry at `path` is wholly or partly lost because of `finding`.
     pub fn costs_path(&mut self, finding: FindingId, path: &str) {
         let Some(found) = self.list.get_mut(finding as usize) else { return };
         found.consequence.path_count += 1;
@@ -344,9 +344,9 @@ impl Findings {
         self.unchecked.push(text);
     }
 
-    /// Turns damage without consequences into warnings, after all trees were checked. This applies to packs
-    /// that are missing or `known` to be damaged, if their contents were stored again, and to segments,
-    /// unless the index still `lacks_index` entries that snapshots need.
+    /// Downgrades harmless damage to warnings; call after checking all trees. Applies to missing or `known`
+    /// damaged packs whose contents were stored again. Also applies to segments, unless the index lacks
+    /// entries that snapshots need (`lacks_index`).
     pub fn settle(&mut self, known: &KnownDamage, lacks_index: bool) {
         let lacks_index = lacks_index || self.list.iter().any(|finding| finding.code == "chunk-missing");
         let costly = self.list.iter().filter(|finding| finding.consequence.snapshot_count > 0);

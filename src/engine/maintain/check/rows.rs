@@ -1,7 +1,7 @@
 //! Compares the index entries of a pack with the pack's own directory.
 //!
-//! Any key can sign a segment, and a thief of one may claim that a pack contains chunks that it does not.
-//! Readers try every place of a chunk, so this only costs time, as long as another segment is correct.
+//! Any key can sign a segment, so a stolen key can claim that a pack contains chunks that it does not.
+//! Readers try every location of a chunk, so this only costs time, as long as another segment is correct.
 
 use std::collections::{HashMap, HashSet};
 
@@ -12,12 +12,12 @@ use crate::pack::directory::Directory;
 /// A checksum of each pack's rows in the index: their number, and the sum of their hashes.
 pub type Sums = HashMap<PackName, (u64, u64)>;
 
-/// An error in the index about a pack.
+/// A mismatch between the index and a pack.
 #[derive(Debug)]
 pub struct Difference {
-    /// Chunks of the pack that the index does not have at their position.
+    /// Number of the pack's chunks that the index omits or lists at the wrong position.
     pub missing: usize,
-    /// Chunks that the index has in the pack, but the pack does not contain.
+    /// Chunks that the index lists for the pack, but the pack does not contain.
     pub invented: Vec<ChunkId>,
 }
 
@@ -77,7 +77,7 @@ pub fn compare(
             };
         }
     });
-    // A chunk that is at another position in the pack can be found there.
+    // A chunk listed at the wrong position is not invented: the pack does contain it.
     for (id, ..) in &held {
         wrong.remove(id);
     }

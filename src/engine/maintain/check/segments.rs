@@ -24,7 +24,7 @@ pub const SEGMENT_ADVICE: &str = "run `lifeboat repair`, which rebuilds the inde
 pub struct Link {
     pub name: SegmentName,
     pub number: u32,
-    /// The hash of the preceding segment, as it states.
+    /// The hash of the preceding segment, according to this segment's header.
     pub previous: Option<ObjectHash>,
     pub hash: ObjectHash,
 }
@@ -36,10 +36,10 @@ pub type Sessions = HashMap<SnapshotId, Vec<Link>>;
 #[derive(Debug, Default)]
 pub struct Published {
     pub sessions: Sessions,
-    /// The packs that they describe. This machine's cache may know others, which helps no other machine.
+    /// Packs that these segments describe. Excludes packs known only to this machine's cache.
     pub described: HashSet<PackName>,
-    /// Whether maintainers merge and delete segments here: then every chunk must be found, but not every
-    /// segment must exist.
+    /// True if maintainers have merged and deleted segments. A segment may then be missing, as long as every
+    /// chunk can be found.
     pub is_merged: bool,
 }
 
@@ -106,7 +106,7 @@ fn read_segment(
     };
     match with_refetch(|error| matches!(error, Unread::Damaged(_)), read) {
         Ok(read) => return Ok(Some(read)),
-        // Garbage collection has merged and removed it since the listing.
+        // Garbage collection has merged and removed the segment since the listing.
         Err(Unread::Store(StoreError::NotFound { .. })) => {}
         Err(Unread::Store(error @ (StoreError::TooLarge { .. } | StoreError::ShortRead { .. }))) => {
             damaged(error.to_string());

@@ -1,7 +1,7 @@
 //! Chooses the packs to read, and measures how much of the repository was read recently.
 //!
-//! Every check records in the repository which packs it has read (`repo::verified`), so that the next one, on
-//! any machine, starts with those that were read longest ago.
+//! Every check records in the repository which packs it has read (`repo::verified`), so that the next check,
+//! on any machine, starts with the least recently read packs.
 
 use std::time::Duration;
 
@@ -15,22 +15,22 @@ use crate::maintain::check::{CheckOptions, Checking, ReadData};
 use crate::pack::reader::is_meta_name;
 use crate::repo::verified::VerifiedPacks;
 
-/// A reading dated later than this comes from a wrong clock, and is ignored.
+/// A read dated further than this into the future comes from a wrong clock, and is ignored.
 const AHEAD_MAX_SECONDS: i64 = 24 * 60 * 60;
 
 /// How much of the repository was read completely, and when.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Coverage {
-    /// Packs in use, or this run's part of them.
+    /// Packs in use; in a sharded run, only this shard's packs.
     pub packs: u64,
     pub never_read: u64,
     /// Packs that were not read within the requested time.
     pub overdue: u64,
-    /// When the pack with the oldest reading was read; none if any was never read.
+    /// When the least recently read pack was read; `None` if some pack was never read.
     pub oldest: Option<Timestamp>,
 }
 
-/// The packs to read, those with the oldest reading first.
+/// The packs to read, least recently read first.
 pub fn choose(
     checking: &Checking<'_>,
     options: &CheckOptions,
@@ -46,7 +46,7 @@ pub fn choose(
     chosen
 }
 
-/// Measures the packs that `options` select.
+/// Computes the read coverage of all packs, or only of this shard's packs.
 pub fn measure(
     checking: &Checking<'_>,
     options: &CheckOptions,
@@ -75,8 +75,7 @@ fn in_use(checking: &Checking<'_>, listing: &Listing, part: ReadData) -> Vec<Pac
             && listing.packs.get(&pack.name) == Some(&pack.sealed_len)
             && !listing.standing.excluded.contains(&pack.name)
     });
-    // If segments contradict each other about the kind, the name decides, which honest writers choose by
-    // kind.
+    // If segments disagree about a pack's kind, go by its name, in which honest writers encode the kind.
     packs.sort_by_key(|pack| (pack.name, is_meta_name(&pack.name) != (pack.kind == ChunkKind::Meta)));
     packs.dedup_by_key(|pack| pack.name);
     packs

@@ -1,5 +1,5 @@
-//! Compares the small objects that everything else depends on with their spare copies. This finds damage that
-//! only the owner of a key slot would notice otherwise, on the day they need it.
+//! Compares the small objects that everything else depends on with their spare copies. Otherwise a damaged
+//! key slot would go unnoticed until the day its owner needs it.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +18,7 @@ use crate::store::key::Key;
 use crate::sys::parallel;
 use crate::text::format;
 
-/// Objects compared at once: on a distant store each costs a round trip.
+/// Number of concurrent comparisons: on a remote store each object costs a round trip.
 const READERS: usize = 16;
 const REPAIR_ADVICE: &str = "run `lifeboat repair`, which writes it again from the intact copy";
 const LOST_ADVICE: &str = "put the object back from another copy of the repository; `lifeboat man disaster` \
@@ -36,7 +36,7 @@ pub fn check_spares(
     let repository = checking.repository.repository();
     let (client, keyring) = (repository.client(), repository.keyring());
     let names = spare::doubled(listed.iter().map(|meta| meta.key.as_str()));
-    // A repository that was opened has a config, or had one.
+    // Check the config even if it is not listed: every repository must have one.
     let names = names.into_iter().filter(|name| *name != CONFIG_KEY).chain([CONFIG_KEY]);
     let keys: Vec<Key> = names.map(Key::new).collect::<Result<_, _>>()?;
     let compared = parallel::map(READERS, &keys, |key| compare_spare(client, keyring, key));
@@ -67,7 +67,7 @@ pub fn check_spares(
             Ok(Pair::SpareDamaged(_)) => {
                 (spare_key(key)?, "this spare copy is damaged; the object itself is intact", REPAIR_ADVICE)
             }
-            // Cleared away since the listing.
+            // Deleted since the listing.
             Ok(Pair::Lost) if is_gone(checking, key)? => continue,
             Ok(Pair::Lost) => (key.clone(), "it is damaged, and there is no intact copy", LOST_ADVICE),
             Err(error) => {
@@ -77,7 +77,7 @@ pub fn check_spares(
         };
         findings.damage(code(name), object.as_str(), what, advice);
     }
-    // A writer may read few of them, all for the same reason.
+    // A writer is denied most of these objects for the same reason, so report only the first.
     if let Some(first) = unread.first() {
         let more = match unread.len() {
             1 => String::new(),

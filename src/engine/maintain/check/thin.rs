@@ -1,5 +1,5 @@
-//! Finds snapshots and packs that fewer replicas have than must hold a write: they can be read, but the next
-//! lost replica may take them along.
+//! Finds snapshots and packs held by fewer replicas than the write quorum. They are still readable, but may
+//! not survive the loss of another replica.
 
 use std::collections::BTreeSet;
 
@@ -17,7 +17,7 @@ const ADVICE: &str = "`lifeboat replica sync` copies it to the others";
 pub fn check_thin(checking: &Checking<'_>, findings: &mut Findings) -> Result<(), CheckError> {
     let repository = checking.repository.repository();
     let client = repository.client();
-    // One that is away may have them.
+    // Skip the check while a replica is unreachable: it may hold the missing copies.
     if checking.is_past || client.store().replicas().is_none() || !client.away().is_empty() {
         return Ok(());
     }
@@ -26,7 +26,7 @@ pub fn check_thin(checking: &Checking<'_>, findings: &mut Findings) -> Result<()
         return Ok(());
     }
     match minority::judge(repository, &thin, checking.interrupt) {
-        // Listed again, because a backup may just have been writing them.
+        // List again, because a backup may still have been writing these objects.
         Ok(ruling) => ruling.needed.intersection(&thin_objects(client)?).for_each(|key| {
             let code = if key.starts_with("packs/") { "pack-thin" } else { "snapshot-thin" };
             findings.damage(code, key, "too few replicas have it", ADVICE);

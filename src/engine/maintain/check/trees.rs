@@ -1,5 +1,5 @@
-//! Checks trees: reads each distinct one once, looks up every chunk in it, and adds the affected snapshots
-//! and paths to the damage found before.
+//! Checks trees: reads each distinct tree once, looks up every chunk in it, and adds the affected snapshots
+//! and paths to the earlier findings.
 
 use std::collections::{HashMap, HashSet};
 
@@ -20,7 +20,7 @@ use crate::repo::read::ReadError;
 use crate::repo::snapshot::{Snapshot, snapshot_key};
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
-/// Most findings remembered for one tree.
+/// Maximum findings remembered per tree.
 const CAUSES_MAX: usize = 64;
 
 const TREE_ADVICE: &str = "its contents cannot be restored from this snapshot; an older one may have \
@@ -28,7 +28,7 @@ const TREE_ADVICE: &str = "its contents cannot be restored from this snapshot; a
 
 type TreeKey = [u8; 16];
 
-/// An open directory.
+/// A directory being walked.
 struct Level {
     entries: std::vec::IntoIter<Entry>,
     path_len: usize,
@@ -212,7 +212,7 @@ impl Walk<'_, '_> {
         self.suffering.insert(level.key, level.causes);
     }
 
-    /// Adds `finding` to the snapshot, and to the `causes` of the current directory.
+    /// Records that `finding` affects the current snapshot, and adds it to the directory's `causes`.
     fn suffers(&mut self, finding: FindingId, causes: &mut Vec<FindingId>) {
         let snapshot = std::mem::take(&mut self.snapshot);
         self.findings.costs_snapshot(finding, &snapshot);
@@ -326,7 +326,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    /// The finding about `pack`, in which `list` cannot be read.
+    /// Records that `list` cannot be read from `pack`, and returns the finding for that pack.
     fn finding_in(&mut self, pack: PackName, list: &ChunkList, error: &ReadError) -> FindingId {
         let findings = &mut *self.findings;
         let finding = *self

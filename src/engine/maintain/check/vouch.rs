@@ -1,8 +1,8 @@
-//! Publishes packs again that were read completely and found intact.
+//! Republishes packs that were read completely and found intact.
 //!
-//! A host relies on packs published by its own key, its group or a restorer. So when a restorer has read the
-//! packs of others, it signs for them, and from then on all hosts share their chunks. If every key relies on
-//! all others anyway, nothing is published.
+//! A host relies on packs published by its own key, its group or a restorer. So when a restorer has verified
+//! packs from other keys, it vouches for them, and all hosts can then deduplicate against them. If every key
+//! already relies on all others, nothing is published.
 
 use std::collections::HashSet;
 use std::sync::{Mutex, PoisonError};
@@ -31,7 +31,7 @@ struct Signed {
     /// Packs that have not been published yet.
     rows: SegmentRows,
     packs: u64,
-    /// Why no more can be published.
+    /// The error that stopped publishing, if any.
     failure: Option<String>,
 }
 
@@ -46,7 +46,7 @@ impl Vouching {
         Self { wanted, signed: Mutex::default() }
     }
 
-    /// Vouches for a pack after every chunk was compared with its id.
+    /// Vouches for a pack whose chunks have all been verified against their ids.
     pub fn add(&self, checking: &Checking<'_>, pack: &PackRow, directory: &Directory) {
         if !self.wanted.contains(&pack.name) {
             return;

@@ -1,5 +1,5 @@
-//! Audits locks: finds snapshots and objects that lose their lock soon, or have none. It asks the store
-//! about every object and trusts no cached results.
+//! Audits locks: finds snapshots and objects whose lock is missing or expires soon. Queries the store for
+//! every object, ignoring cached results.
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::time::Duration;
@@ -19,7 +19,7 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::vault::{Guard, LockPolicy, Retention};
 
-/// Most objects listed in a report; all are counted.
+/// Maximum objects listed in a report; the rest are only counted.
 const NAMED_MAX: usize = 1000;
 
 /// The state of the locks of a snapshot or an object.
@@ -28,11 +28,11 @@ const NAMED_MAX: usize = 1000;
 pub enum Cover {
     /// Locked for longer than the requested time.
     Covered,
-    /// The lock ends within the requested time.
+    /// The lock expires within the requested time.
     Losing,
-    /// Something has no lock at all.
+    /// A required object has no lock at all.
     Uncovered,
-    /// Something is missing, damaged or overwritten, so the lock is useless.
+    /// A required object is missing, damaged or overwritten, so the lock is useless.
     Unreadable,
 }
 
@@ -41,12 +41,12 @@ pub enum Cover {
 pub struct SnapshotCover {
     pub id: String,
     pub host: String,
-    /// When it was begun; `None` if its record cannot be read.
+    /// The snapshot's start time; `None` if its record cannot be read.
     pub time: Option<Timestamp>,
     pub cover: Cover,
-    /// The earliest end of a lock that it needs; `None` if a lock is missing.
+    /// The earliest lock expiry among the snapshot's objects; `None` if a lock is missing.
     pub until: Option<Timestamp>,
-    /// Why it cannot be read.
+    /// Why the snapshot cannot be read.
     pub fault: Option<String>,
 }
 
@@ -54,12 +54,13 @@ pub struct SnapshotCover {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct ObjectCover {
     pub key: String,
-    /// The end of its lock, if it has one.
+    /// When the lock expires, if there is one.
     pub until: Option<Timestamp>,
     /// Governance or compliance.
     pub mode: Option<&'static str>,
     pub is_missing: bool,
-    /// True if it was overwritten. The original is then a hidden version whose lock is not renewed.
+    /// True if the object was overwritten, leaving the original as a hidden version whose lock is not
+    /// renewed.
     pub is_overwritten: bool,
 }
 
@@ -68,26 +69,26 @@ pub struct PlaceAudit {
     /// The replica's name; `None` if there is only one store.
     pub name: Option<String>,
     pub location: String,
-    /// True if its options say that objects must be locked.
+    /// True if the store is configured to lock objects.
     pub is_locking: bool,
-    /// True if it keeps versions; `None` if that cannot be queried.
+    /// True if the store keeps versions; `None` if that cannot be queried.
     pub versioning: Option<bool>,
     pub object_lock: Option<bool>,
     /// Objects that protected snapshots need.
     pub objects: u64,
-    /// Number of these that lose their lock within the requested time.
+    /// Objects whose lock expires within the requested time.
     pub losing: u64,
-    /// Number of these that have no lock or are missing.
+    /// Objects that are unlocked, missing or overwritten.
     pub uncovered: u64,
-    /// Number of these whose locks a renewal would extend now.
+    /// Objects whose lock is due for renewal.
     pub due: u64,
-    /// The part of these that is evidence or runbooks.
+    /// The counts for evidence and runbooks alone.
     pub records: RecordCover,
     /// Duration of a new lock, if objects must be locked.
     pub lock_for_seconds: Option<u64>,
-    /// Remaining time at which a lock is renewed.
+    /// A lock is renewed when its remaining time falls to this value.
     pub renew_below_seconds: Option<u64>,
-    /// The first of the `losing` and `uncovered` ones.
+    /// The first `NAMED_MAX` objects counted in `losing` or `uncovered`.
     pub named: Vec<ObjectCover>,
     /// The protected snapshots, oldest first.
     pub snapshots: Vec<SnapshotCover>,
@@ -97,9 +98,9 @@ pub struct PlaceAudit {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct RecordCover {
     pub objects: u64,
-    /// Objects that lose their lock within the requested time.
+    /// Objects whose lock expires within the requested time.
     pub losing: u64,
-    /// Objects without a lock, deleted or overwritten.
+    /// Objects that are unlocked, deleted or overwritten.
     pub uncovered: u64,
 }
 
@@ -117,13 +118,13 @@ impl PlaceAudit {
 /// The parameters of an audit.
 #[derive(Clone, Copy, Debug)]
 pub struct Question {
-    /// Report locks that end within this time.
+    /// Report locks that expire within this time.
     pub within: Duration,
     /// Evidence younger than this must be kept.
     pub keep_evidence: Duration,
 }
 
-/// Audits one store. Objects without a lock are remembered in `ledger` as `None`.
+/// Audits one store and updates `ledger`, removing the entries of unlocked objects.
 pub fn audit(
     place: &Place,
     references: &References,
@@ -253,7 +254,7 @@ impl Held {
         if let Held::Locked(retention) = self { Some(retention) } else { None }
     }
 
-    /// True if a renewal would extend its lock.
+    /// True if the object's lock is due for renewal.
     fn is_due(self, policy: &LockPolicy, now: Timestamp) -> bool {
         match self {
             Held::Locked(retention) => {
@@ -264,7 +265,7 @@ impl Held {
         }
     }
 
-    /// The end of its lock, unless that has passed.
+    /// When the lock expires; `None` if it is absent or has already expired.
     fn until(self, now: Timestamp) -> Option<Timestamp> {
         self.retention().map(|retention| retention.until).filter(|until| *until > now)
     }
@@ -280,7 +281,7 @@ struct Asked {
 }
 
 impl Asked {
-    /// True if an object has its original contents, and when its lock ends. The smallest value is the worst.
+    /// Returns (not overwritten, lock expiry) for an object, so that the worst state sorts first.
     fn state(&self, key: &str, now: Timestamp) -> (bool, Option<Timestamp>) {
         let held = self.held.get(key);
         (!matches!(held, Some(Held::Overwritten)), held.and_then(|held| held.until(now)))
@@ -305,13 +306,13 @@ fn ask(
     let vault = place.client.store().vault().filter(|_| guard.object_lock != Some(false));
     let look = |key: &Key| match vault {
         Some(vault) => place.client.finish(vault.retention(key, None)),
-        // There are no locks, but it is still checked that the object exists.
+        // The store has no locks, so only check that the object exists.
         None => place.client.stat(key).map(|_| None),
     };
     let mut held = HashMap::with_capacity(keys.len());
     for (key, answer) in keys.iter().zip(for_all(&keys, context, look)?) {
         let one = match answer {
-            // The lock on the present object does not protect the original.
+            // A lock on the current version does not protect the original.
             Ok(_) if struck.overwritten.contains(key.as_str()) => Held::Overwritten,
             Ok(Some(retention)) => Held::Locked(retention),
             Ok(None) => Held::Free,

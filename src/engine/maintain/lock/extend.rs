@@ -1,4 +1,4 @@
-//! Renews locks: plans which objects of a store need it, and executes the plan.
+//! Renews locks: works out which objects in a store are due, then extends their retention.
 
 use serde::Serialize;
 
@@ -30,7 +30,7 @@ pub struct Trouble {
 pub struct ExtendPlan {
     /// Number of objects checked.
     pub objects: u64,
-    /// Number of these whose retention had to be queried.
+    /// Number of objects whose retention had to be queried.
     pub asked: u64,
     pub renewals: Vec<Renewal>,
     /// Objects that could not be checked.
@@ -50,7 +50,7 @@ fn is_enough(retention: Retention, policy: &LockPolicy, now: Timestamp) -> bool 
     retention.until > needed && retention.mode >= policy.mode
 }
 
-/// Plans the renewals for `keys` at `now`. Those with plenty of time left in `ledger` are not queried.
+/// Plans the renewals for `keys` at `now`, skipping objects with plenty of time left in `ledger`.
 pub fn plan(
     place: &Place,
     policy: &LockPolicy,

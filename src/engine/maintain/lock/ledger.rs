@@ -1,4 +1,4 @@
-//! The ledger: a local record of retentions, with the end of each object's lock in one store.
+//! The ledger: a local record of when each object's lock expires in one store.
 //!
 //! It is a cache; without it, every object is queried once. An entry is only used while plenty of time is
 //! left. If somebody shortens a retention, which is possible in governance mode, that remains unnoticed
@@ -14,7 +14,7 @@ use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
 
 const HEAD: &str = "lifeboat locks 1";
-/// Largest file, enough for some ten million objects.
+/// Maximum file size, enough for about ten million objects.
 const FILE_MAX_BYTES: u64 = 1 << 30;
 
 /// Retentions by key.
@@ -44,7 +44,7 @@ impl Ledger {
         }
     }
 
-    /// Writes the file, without retentions that ended before `now`.
+    /// Writes the file, dropping retentions that have expired by `now`.
     pub fn save(&mut self, now: Timestamp) -> Result<(), SysError> {
         self.known.retain(|_, retention| retention.until > now);
         let Some(path) = &self.path else { return Ok(()) };

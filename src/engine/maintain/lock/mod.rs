@@ -1,14 +1,14 @@
-//! Object Lock: renews the locks of everything that snapshots need, audits them, and deletes old hidden
-//! versions once their locks have ended.
+//! Object Lock: renews and audits the locks on everything that snapshots need, and deletes old hidden
+//! versions once their locks have expired.
 //!
 //! A lock is a lease: each object gets one when it is written, and a backup or `lock extend` renews it when
 //! less than half of the time is left, not every night. Only objects that *protected* snapshots need are
-//! renewed: those younger than a window, and the newest of each host, however old it is, so that the last
-//! good snapshot stays locked even if nobody notices that backups have stopped.
+//! renewed. A snapshot is protected if it falls within a recent time window or is its host's newest, so the
+//! last good snapshot stays locked even if nobody notices that backups have stopped.
 //!
-//! A store reports retentions only for single objects. Results are therefore remembered on this machine
-//! ([`ledger`]) and queried again when little time is left. `lock audit` ignores that cache and queries
-//! every object.
+//! Retentions can only be queried one object at a time. Results are therefore cached on this machine
+//! ([`ledger`]) and queried again when little time is left. `lock audit` ignores that cache and queries every
+//! object.
 
 pub mod audit;
 pub mod extend;
@@ -31,10 +31,10 @@ use crate::store::error::StoreError;
 use crate::store::vault::{LockPolicy, Vault};
 use crate::sys::parallel;
 
-/// Most simultaneous requests; the store's own limit may be lower.
+/// Maximum concurrent requests; the store's own limit may be lower.
 const AT_ONCE: usize = 16;
 
-/// A store whose objects are locked: a repository's only one, or a replica.
+/// A store whose objects are locked: either the repository's only store or one replica.
 #[derive(Clone, Debug)]
 pub struct Place {
     /// The replica's name; `None` if there is only one store.
@@ -43,7 +43,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// The lock settings for its objects, if any.
+    /// The store's lock settings, if any.
     pub fn policy(&self) -> Option<LockPolicy> {
         self.client.store().vault()?.policy()
     }
@@ -80,7 +80,7 @@ impl LockError {
     }
 }
 
-/// Loads the index so that condemned packs are used last: they are garbage, and their locks may end.
+/// Loads the index so that condemned packs are used last: they are garbage, and their locks may expire.
 pub fn load_index(repository: Repository) -> Result<IndexedRepository, OpenError> {
     let standing =
         epoch_store::standing(repository.client(), repository.keyring()).map_err(SessionError::Epoch)?;
@@ -89,7 +89,6 @@ pub fn load_index(repository: Repository) -> Result<IndexedRepository, OpenError
     Ok(indexed)
 }
 
-/// The monitor and the interrupt of an operation.
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
     pub monitor: &'a dyn Monitor,

@@ -1,4 +1,4 @@
-//! Selects the protected snapshots: the young ones, and the newest of each host.
+//! Selects the protected snapshots: all recent ones, plus the newest of each host.
 
 use std::collections::HashSet;
 use std::hash::Hash;
@@ -11,22 +11,22 @@ use crate::repo::choose::host_of;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::{self, Snapshot};
 
-/// Facts about a snapshot, whether its record was read or only listed.
+/// Snapshot metadata, taken from its record or from a listing.
 #[derive(Clone, Copy, Debug)]
 pub struct Candidate<'a> {
     pub host: &'a str,
-    /// When it was made, if that is known.
+    /// When the snapshot was made, if known.
     pub time: Option<Timestamp>,
 }
 
-/// For each of `candidates`, whether a `window` protects it at `now`. Without a time, it counts as young.
+/// Whether each of `candidates` is protected at `now`. A candidate without a time is treated as recent.
 pub fn protected(candidates: &[Candidate<'_>], window: Duration, now: Timestamp) -> Vec<bool> {
     let begin = now.minus(window);
     let is_young = |candidate: &Candidate<'_>| candidate.time.is_none_or(|time| time >= begin);
     let mut chosen: Vec<bool> = candidates.iter().map(is_young).collect();
     for (at, host) in distinct(candidates.iter().map(|candidate| candidate.host)) {
         let of_host = (at..candidates.len()).filter(|at| candidates[*at].host == host);
-        // If several have the same time, the last in the listing.
+        // On a tie, the last in the listing wins.
         if let Some(newest) = of_host.max_by_key(|at| candidates[*at].time) {
             chosen[newest] = true;
         }
@@ -44,9 +44,9 @@ pub struct Damaged {
 
 #[derive(Debug, Default)]
 pub struct Protected {
-    /// The readable ones, oldest first.
+    /// Readable snapshots, oldest first.
     pub snapshots: Vec<Snapshot>,
-    /// The unreadable ones: their age and the objects they need are unknown.
+    /// Unreadable snapshots, whose age and required objects are unknown.
     pub damaged: Vec<Damaged>,
 }
 

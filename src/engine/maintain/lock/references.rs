@@ -1,6 +1,6 @@
 //! Determines the packs that each snapshot needs, as a graph of the distinct trees.
 //!
-//! Each distinct tree is read once, however many snapshots share it, and comes after those below it. A
+//! Each distinct tree is read once, however many snapshots share it, and is stored after its subtrees. A
 //! property of all snapshots can then be computed in one pass over the trees.
 
 use std::collections::HashMap;
@@ -20,11 +20,11 @@ use crate::repo::tree::{ChunkList, Entry, EntryKind};
 /// A distinct tree.
 #[derive(Debug, Default)]
 struct Tree {
-    /// Indices of the packs that it and its files need.
+    /// Indices of the packs that this tree and its files need.
     packs: Box<[u32]>,
-    /// Indices of its direct subtrees; each is smaller than its own.
+    /// Indices of the direct subtrees, all smaller than this tree's index.
     below: Box<[u32]>,
-    /// Why a part of it cannot be read.
+    /// Why part of this tree cannot be read.
     fault: Option<String>,
 }
 
@@ -49,7 +49,7 @@ pub struct References {
     damaged: Vec<Damaged>,
 }
 
-/// An open directory.
+/// A directory being walked.
 struct Level {
     key: [u8; 16],
     entries: std::vec::IntoIter<Entry>,
@@ -103,9 +103,9 @@ impl References {
         &self.damaged
     }
 
-    /// The packs to keep locked, and the snapshots with unreadable parts. If there are any, all packs in the
-    /// index are included: the data below an unreadable tree is probably intact, and must not lose its lock
-    /// before the tree is repaired.
+    /// Returns the packs to keep locked and the snapshots with unreadable parts. If any snapshot has such a
+    /// part, all packs in the index are included: the data below an unreadable tree is probably intact, and
+    /// must not lose its lock before the tree is repaired.
     pub fn to_lock(
         &self,
         repository: &IndexedRepository,
@@ -127,7 +127,7 @@ impl References {
         Ok((packs, troubles))
     }
 
-    /// For each snapshot, the smallest `value` of the packs that it needs, and why a part cannot be read.
+    /// For each snapshot, the minimum `value` over the packs that it needs, plus any read fault.
     pub fn least<V: Ord + Copy>(&self, value: impl Fn(&PackName) -> V) -> Vec<Least<'_, V>> {
         let of_packs: Vec<V> = self.packs.iter().map(value).collect();
         let mut least: Vec<Option<V>> = Vec::with_capacity(self.trees.len());
@@ -207,7 +207,7 @@ impl Walk<'_> {
             list.sort_unstable();
             list.dedup();
         }
-        // There are far fewer trees than bytes of memory.
+        // The cast is safe: memory would run out long before 2^32 trees.
         let number = self.found.trees.len() as u32;
         self.seen.insert(level.key, number);
         let (packs, below) = (level.packs.into_boxed_slice(), level.below.into_boxed_slice());
@@ -240,7 +240,7 @@ impl Walk<'_> {
         let packs = &mut self.found.packs;
         let number = *self.numbers.entry(pack).or_insert_with(|| {
             packs.push(pack);
-            // A repository has far fewer packs.
+            // The cast is safe: a repository has far fewer than 2^32 packs.
             (packs.len() - 1) as u32
         });
         if level.packs.last() != Some(&number) {

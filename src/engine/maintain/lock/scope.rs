@@ -1,9 +1,9 @@
 //! Determines the objects that protected snapshots need in each store.
 //!
 //! Besides its packs, a snapshot needs the config, the key slots, the segments that locate its chunks, and
-//! its own record. A role that can read trees knows the exact packs of each snapshot. A writer cannot, and
-//! takes every pack that the index refers to; condemned packs are not among them, so garbage is not renewed
-//! for long. Evidence and runbooks are needed by people, not by snapshots, and have their own period.
+//! its own record. A role that can read trees knows the exact packs of each snapshot. A writer cannot read
+//! trees, so it locks every pack in the index; this excludes condemned packs, so garbage is not renewed for
+//! long. Evidence and runbooks belong to no snapshot, and have their own retention period.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -27,7 +27,7 @@ pub fn common(place: &Place) -> Result<Vec<Key>, LockError> {
     Ok(keys)
 }
 
-/// The objects of protected snapshots, judged by the time of storing, which a writer can see.
+/// The keys of protected snapshots, selected by upload time, which even a writer can see.
 pub fn snapshots_by_listing(place: &Place, window: Duration, now: Timestamp) -> Result<Vec<Key>, LockError> {
     let listed = place.client.list("snapshots/").map_err(LockError::Store)?;
     let ours: Vec<_> = listed
@@ -47,7 +47,7 @@ pub fn records(place: &Place, keep: Duration, now: Timestamp) -> Result<Vec<Key>
     let begin = now.minus(keep);
     let evidence = place.client.list(EVIDENCE_PREFIX).map_err(LockError::Store)?;
     let runbooks = place.client.list(RUNBOOKS_PREFIX).map_err(LockError::Store)?;
-    // Without a time, it counts as young.
+    // Evidence without a timestamp is treated as recent.
     let young = evidence.into_iter().filter(|meta| meta.modified.is_none_or(|time| time >= begin));
     Ok(young.chain(runbooks).map(|meta| meta.key).collect())
 }

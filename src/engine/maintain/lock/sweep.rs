@@ -1,9 +1,9 @@
 //! Deletes versions that were hidden long ago and are no longer locked.
 //!
-//! Ordinary deletion only hides an object. After a sufficient time, its versions are permanently deleted one
-//! by one, with two exceptions. If an object that is written only once was overwritten, the hidden version is
-//! the good one. Deleted runbooks, and deleted evidence that must be kept, are kept too, because an attacker
-//! may have deleted them. A marker is deleted last, when there is no version below it that would reappear.
+//! Ordinary deletion only hides an object. After enough time, the sweep permanently deletes its versions,
+//! with two exceptions. Overwritten write-once objects are kept, because the hidden version is the good one.
+//! Deleted runbooks and unexpired evidence are kept, because an attacker may have deleted them. A delete
+//! marker is removed last, when no version below it could reappear.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -32,14 +32,14 @@ pub struct Hidden {
 #[derive(Debug, Default)]
 pub struct SweepPlan {
     pub hidden: Vec<Hidden>,
-    /// Number of versions, without markers.
+    /// Number of versions, excluding delete markers.
     pub versions: u64,
     pub bytes: u64,
     /// Versions that are kept: hidden too recently, overwritten, or records that must be kept.
     pub kept: u64,
-    /// Objects that are written only once and were overwritten: all their versions are kept.
+    /// Write-once objects that were overwritten: all their versions are kept.
     pub overwritten: Vec<Key>,
-    /// Deleted runbooks and evidence that must be kept: all their versions are kept too.
+    /// Deleted runbooks and unexpired evidence: all their versions are kept too.
     pub deleted: Vec<Key>,
     /// Versions hidden later than this are kept.
     before: Timestamp,
@@ -79,7 +79,7 @@ pub fn plan(
             continue;
         }
         plan.versions += hidden.versions.len() as u64;
-        // A server may report any size.
+        // Saturate, because a server may report any size.
         plan.bytes = hidden.versions.iter().map(|(_, bytes)| *bytes).fold(plan.bytes, u64::saturating_add);
         if !hidden.versions.is_empty() || !hidden.markers.is_empty() {
             plan.hidden.push(hidden);

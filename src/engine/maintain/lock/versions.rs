@@ -16,7 +16,7 @@ use crate::store::key::Key;
 use crate::store::past::by_key;
 use crate::store::vault::{ObjectVersion, is_locked_kind};
 
-/// Folders of a repository; others do not belong to it.
+/// The top-level folders that belong to a repository.
 const FOLDERS: &[&str] = &[
     "packs",
     "index",
@@ -38,8 +38,8 @@ pub fn is_ours(key: &Key) -> bool {
     }
 }
 
-/// True if an object that is written only once no longer has its original contents. `versions` lists the
-/// newest first. The first version is the original, because nobody can write to a name before it is known.
+/// True if a write-once object no longer has its original contents. `versions` lists the newest first. The
+/// oldest version is the original, because nobody else can know the name before it is first written.
 pub fn is_overwritten(versions: &[ObjectVersion]) -> bool {
     let (Some(newest), Some(oldest)) = (versions.first(), versions.iter().rfind(|one| !one.is_marker)) else {
         return false;
@@ -49,8 +49,8 @@ pub fn is_overwritten(versions: &[ObjectVersion]) -> bool {
     is_created_once && !newest.is_marker && newest.id != oldest.id && !is_same
 }
 
-/// True if an object is a runbook, or evidence not older than `since`, and was deleted although it must be
-/// kept. `versions` lists the newest first.
+/// True if the object is a deleted runbook, or deleted evidence written at or after `since`. `versions` lists
+/// the newest first.
 pub fn is_deleted_record(versions: &[ObjectVersion], since: Timestamp) -> bool {
     let Some(newest) = versions.first().filter(|newest| newest.is_marker) else { return false };
     let is_young = |one: &ObjectVersion| !one.is_marker && one.modified >= since;
@@ -63,7 +63,7 @@ pub fn is_deleted_record(versions: &[ObjectVersion], since: Timestamp) -> bool {
 /// Objects whose originals were hidden, so that renewing locks cannot protect them.
 #[derive(Debug, Default)]
 pub struct Struck {
-    /// Objects that are written only once and were overwritten.
+    /// Write-once objects that were overwritten.
     pub overwritten: BTreeSet<String>,
     /// Deleted runbooks and evidence.
     pub deleted: BTreeSet<String>,
@@ -99,7 +99,7 @@ impl Struck {
     }
 }
 
-/// A problem, if the store has no snapshots now but once had some.
+/// Reports a problem if the store once had snapshots. Call only when none is left.
 pub fn vanished(place: &Place) -> Result<Option<Trouble>, LockError> {
     let all = listed(place, "snapshots/")?.unwrap_or_default();
     let is_one = |versions: &&[ObjectVersion]| {

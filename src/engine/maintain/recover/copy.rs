@@ -23,8 +23,8 @@ pub struct Copied {
     pub troubles: Vec<Trouble>,
 }
 
-/// Copies all objects of the repository in `past`, a store as it was, to `target`. Identical objects are
-/// skipped, so that an interrupted copy can continue. Snapshots are copied last.
+/// Copies all repository objects from `past`, a point-in-time view of a store, to `target`. Identical objects
+/// are skipped, so that an interrupted copy can resume. Snapshots are copied last.
 pub fn copy(past: &Client, target: &Client, context: &Context<'_>) -> Result<Copied, LockError> {
     let all = past.list("").map_err(LockError::Store)?;
     let wanted: Vec<ObjectMeta> = all.into_iter().filter(|meta| is_wanted(&meta.key)).collect();

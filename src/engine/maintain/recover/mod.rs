@@ -3,8 +3,8 @@
 //!
 //! This needs a bucket that keeps versions, but no key, because the config may be lost too. Objects added
 //! since then are kept: the newest good backup may be among them. A deleted object is recovered by removing
-//! the markers above it, which costs nothing. If an object was overwritten, or its markers cannot be
-//! removed, its old version is read and written again, by compare-and-swap against the present one.
+//! its delete markers, which costs nothing. If an object was overwritten, or its markers cannot be removed,
+//! its old version is read and written back.
 //!
 //! A key slot that was deleted was most likely removed on purpose: as long as the config and any slot still
 //! exist, it is only recovered on request. If the config is missing too, or was replaced, the repository was
@@ -32,18 +32,18 @@ use crate::store::vault::{ObjectVersion, Vault, VersionId};
 
 /// Largest object that is read into memory, even if the store reports a larger size.
 const BODY_MAX_BYTES: u64 = limits::PACK_MAX_BYTES * 2;
-/// Most bytes of objects in memory, unless a single one is larger.
+/// Maximum bytes of objects in memory; a larger object is processed alone.
 const BUDGET_BYTES: u64 = 512 << 20;
 
 /// A change to an object since the given time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Change {
-    /// It is hidden by a marker.
+    /// The object is hidden by a delete marker.
     Deleted,
-    /// Its contents have changed.
+    /// The object's contents have changed.
     Overwritten,
-    /// It did not exist then.
+    /// The object did not exist at the given time.
     Added,
 }
 
@@ -61,10 +61,10 @@ pub struct Changed {
 /// The changes in a store since a given time.
 #[derive(Debug, Default)]
 pub struct Comparison {
-    /// Objects that existed then, without sessions and probes.
+    /// Objects that existed at that time, excluding sessions and probes.
     pub objects_then: u64,
     pub bytes_then: u64,
-    /// The snapshots among them.
+    /// Snapshots that existed at that time.
     pub snapshots_then: u64,
     pub changed: Vec<Changed>,
     pub first_change: Option<Timestamp>,
@@ -134,7 +134,7 @@ pub fn compare(place: &Place, time: Timestamp) -> Result<Comparison, LockError> 
         let then = at(versions, time);
         if let Some(then) = then {
             found.objects_then += 1;
-            // A server may report any size.
+            // Saturate, because a server may report any size.
             found.bytes_then = found.bytes_then.saturating_add(then.size);
             found.snapshots_then += u64::from(then.key.as_str().starts_with("snapshots/"));
         }
@@ -153,14 +153,14 @@ pub fn compare(place: &Place, time: Timestamp) -> Result<Comparison, LockError> 
     Ok(found)
 }
 
-/// The moment before the newest losses of the config, key slots or snapshots began. None if nothing is lost.
+/// The time just before the latest wave of losses (config, key slots or snapshots), if there was one.
 pub fn before_losses(place: &Place) -> Result<Option<Timestamp>, LockError> {
     let all = place.client.finish(place.vault()?.versions("")).map_err(LockError::Store)?;
     let is_vital =
         |key: &Key| key.as_str() == CONFIG_KEY || is_slot(key) || key.as_str().starts_with("snapshots/");
     let lost = |versions: &[ObjectVersion]| {
         let (newest, older) = versions.split_first()?;
-        // Each of these is written once.
+        // These objects are write-once, so a second version means a deletion or an overwrite.
         (is_vital(&newest.key) && !older.is_empty()).then_some(newest.modified)
     };
     let mut times: Vec<Timestamp> = by_key(&all).filter_map(lost).collect();
@@ -205,9 +205,9 @@ enum Way {
     Rewritten(u64),
 }
 
-/// Recovers deleted and overwritten objects. The config and key slots come first and snapshots last, so that
-/// nobody reads a snapshot whose packs are still missing. With `with_slots`, also recovers key slots that
-/// were removed while others still exist.
+/// Recovers deleted and overwritten objects. Snapshots come last, so that nobody reads a snapshot whose packs
+/// are still missing. If `with_slots` is set, also recovers key slots that were removed while others still
+/// exist.
 pub fn execute(
     place: &Place,
     comparison: &Comparison,
@@ -261,7 +261,7 @@ fn unhide(place: &Place, vault: &dyn Vault, one: &Changed) -> Result<bool, Store
             Err(error) => return Err(error),
         }
     }
-    // Somebody may delete it again at the same time.
+    // Confirm that the object is back: somebody may have deleted it again meanwhile.
     match place.client.stat(&one.key) {
         Ok(_) => Ok(true),
         Err(StoreError::NotFound { .. }) => Ok(false),
@@ -280,7 +280,7 @@ fn read(place: &Place, vault: &dyn Vault, then: &ObjectVersion) -> Result<Bytes,
     Err(StoreError::ShortRead { location, key, range: 0..then.size, size: body.len() as u64 })
 }
 
-/// Rejects objects larger than any in a repository, because the size comes from the store.
+/// Rejects sizes that no repository object can have, because the store's figure is untrusted.
 fn check_size(location: String, key: &Key, size: u64) -> Result<(), StoreError> {
     let (key, max) = (key.to_string(), BODY_MAX_BYTES);
     if size > max { Err(StoreError::TooLarge { location, key, size, max }) } else { Ok(()) }

@@ -1,4 +1,4 @@
-//! Groups the snapshots of one job on one host, or of the same sources if there is no job.
+//! Groups snapshots by host and job, or by host and sources if they have no job.
 //!
 //! Machines that share a host name have their own groups, so that none pushes out another's snapshots.
 //!
@@ -19,13 +19,13 @@ use crate::repo::snapshot::{Origin, Snapshot};
 use crate::repo::twins;
 use crate::repo::visible::Visibility;
 
-/// The snapshots of one group, from old to new.
+/// The snapshots of one group, oldest first.
 #[derive(Clone, Debug, Default)]
 pub struct Group {
     /// The job's name, if there is one.
     pub job: Option<String>,
     pub host: String,
-    /// The host, and the machine if several use its name.
+    /// The host name, plus a machine suffix if several machines share the name.
     pub title: String,
     /// The sources of the newest backup.
     pub sources: Vec<String>,
@@ -33,16 +33,15 @@ pub struct Group {
     pub snapshots: Vec<Snapshot>,
     /// Ids of snapshots whose validity a garbage collection has yet to decide.
     pub undecided: HashSet<SnapshotId>,
-    /// Snapshots that an interrupted `rewrite` or `copy` has left beside the ones that take their places, by
-    /// id.
+    /// Maps each snapshot left behind by an interrupted `rewrite` or `copy` to its replacement.
     pub outdated: HashMap<SnapshotId, SnapshotId>,
 }
 
-/// Sorts snapshots, from old to new, into groups; `collected` is to be read after they were listed.
+/// Groups `snapshots`, given oldest first. Read `collected` after listing the snapshots.
 pub fn group(snapshots: Vec<Snapshot>, collected: &Visibility, repository: RepositoryId) -> Vec<Group> {
     let mut groups: BTreeMap<(Option<String>, String, Vec<String>), Vec<Snapshot>> = BTreeMap::new();
     for snapshot in snapshots {
-        // A job stays the same if its sources change.
+        // A job keeps its group even if its sources change.
         let sources = if snapshot.job.is_some() { Vec::new() } else { snapshot.sources.clone() };
         groups.entry((snapshot.job.clone(), host_of(&snapshot), sources)).or_default().push(snapshot);
     }
@@ -57,7 +56,7 @@ pub fn group(snapshots: Vec<Snapshot>, collected: &Visibility, repository: Repos
     groups.into_iter().map(group).collect()
 }
 
-/// Of several versions of a snapshot, all but the last that is the most complete.
+/// Maps each superseded version of a snapshot to the best version: fewest faults, then newest.
 fn outdated(snapshots: &[Snapshot], repository: RepositoryId) -> HashMap<SnapshotId, SnapshotId> {
     let mut best: HashMap<Origin, &Snapshot> = HashMap::new();
     let rank = |one: &Snapshot| (one.faults, Reverse(one.sequence));
@@ -73,7 +72,7 @@ fn outdated(snapshots: &[Snapshot], repository: RepositoryId) -> HashMap<Snapsho
 }
 
 impl Group {
-    /// Why no policy should forget anything here now, if so; `expected` is the usual time between runs.
+    /// The reason, if any, to forget nothing from this group now. `expected` is the usual time between runs.
     pub fn objection(&self, expected: Option<Duration>, now: Timestamp) -> Option<String> {
         let newest = self.snapshots.iter().rfind(|snapshot| snapshot.time <= now)?;
         let age = u64::try_from(now.seconds.saturating_sub(newest.time.seconds)).unwrap_or(0);
@@ -81,7 +80,7 @@ impl Group {
         is_overdue.then(|| "the job is overdue".into())
     }
 
-    /// The snapshots in the form for a policy, each in one version.
+    /// The snapshots as input for a policy, excluding superseded versions.
     pub fn candidates(&self) -> Vec<Candidate> {
         let of = |snapshot: &Snapshot| Candidate {
             id: snapshot.id,
@@ -100,8 +99,8 @@ impl Group {
         self.snapshots.iter().filter(is_current).map(of).collect()
     }
 
-    /// The last snapshot of each machine that seems to have been replaced: it may only be switched off.
-    /// Machines that made a single snapshot, as containers do, are left out.
+    /// The last snapshot of each machine that seems to have been replaced, but may only be switched off.
+    /// Skips machines that made a single snapshot, such as containers.
     fn last_of_earlier_machines(&self) -> impl Iterator<Item = SnapshotId> {
         let mut seen: Vec<&str> = Vec::new();
         self.snapshots.iter().rev().filter_map(move |snapshot| {
@@ -134,7 +133,7 @@ impl Group {
                 *verdict = Verdict { id, is_forgotten: false, why: why.into() };
             }
         }
-        // Another version stays as long as the one that takes its place, for that may have been a mistake.
+        // Keep a superseded version as long as its replacement, in case replacing it was a mistake.
         for old in self.snapshots.iter().filter(|one| self.outdated.contains_key(&one.id)) {
             let mut id = old.id;
             for _ in 0..self.outdated.len() {

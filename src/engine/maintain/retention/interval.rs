@@ -1,4 +1,4 @@
-//! How far back a rule of retention reaches: a number of periods, or a length of time.
+//! How far back a retention rule reaches: a number of periods, or a length of time.
 
 use std::fmt;
 
@@ -14,7 +14,7 @@ use crate::text::zone::Zone;
 pub enum Keep {
     /// This many periods that have a snapshot.
     Count(u32),
-    /// This long ago or less.
+    /// All periods within this interval before now.
     Within(Interval),
 }
 
@@ -65,7 +65,7 @@ impl Interval {
                 _ => return Err(EXPECTED.into()),
             };
             let added = count.checked_mul(factor).and_then(|count| field.checked_add(count));
-            // More than a century is pointless, and a calendar could overflow.
+            // More than a century is pointless, and could overflow date arithmetic.
             *field = added.filter(|sum| *sum <= 60_000_000).ok_or("that is beyond the range of dates")?;
             rest = &unit[end..];
         }

@@ -1,35 +1,35 @@
 //! The order in which snapshots were made, which their dates may contradict.
 //!
-//! A machine numbers its snapshots, whatever its clock says. If a later one has an earlier date, either the
-//! clock was slow, and it is newer than its date says; or somebody chose the date (`backup --time`). A chosen
-//! date never makes a snapshot stand for a period that has an earlier one: with a stolen key, somebody could
-//! otherwise replace all good snapshots by bad ones.
+//! A machine numbers its snapshots independently of its clock. If a later snapshot has an earlier date,
+//! either the clock was slow or the snapshot was backdated (`backup --time`). A backdated snapshot never
+//! displaces one that its period already had. Otherwise an attacker with a stolen key could replace all good
+//! snapshots with bad ones.
 
 use crate::base::time::Timestamp;
 use crate::maintain::retention::Candidate;
 
 const DAY_SECONDS: i64 = 86_400;
 
-/// The number of a snapshot among those that its machine made.
+/// A snapshot's sequence number on the machine that made it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Numbered {
-    /// When the machine began to count. Numbers with different beginnings cannot be compared.
+    /// When the machine started numbering. Numbers are comparable only if `since` is equal.
     pub since: i64,
     pub number: u64,
     pub finished: Timestamp,
 }
 
-/// The place of a snapshot among the others.
+/// A snapshot's position in creation order.
 #[derive(Clone, Copy, Debug)]
 pub struct Place {
-    /// It was not made before this time.
+    /// The earliest time at which the snapshot can have been made.
     pub made: Timestamp,
     number: u64,
-    /// Of one period, the snapshot with the lowest rank is kept: 0, or more if its date was chosen.
+    /// 0, or higher if the snapshot was backdated. Within a period, the lowest rank is kept.
     pub rank: u32,
 }
 
-/// The places of all snapshots. Only those at the indices `standing` can tell anything about others.
+/// The positions of all snapshots. Only the snapshots indexed by `standing` influence others.
 pub fn places(snapshots: &[Candidate], standing: &[usize]) -> Vec<Place> {
     let dated = |one: &Candidate| Place { made: one.time, number: 0, rank: 0 };
     let mut places: Vec<Place> = snapshots.iter().map(dated).collect();
@@ -43,7 +43,8 @@ pub fn places(snapshots: &[Candidate], standing: &[usize]) -> Vec<Place> {
             place.number = *number;
             let is_late = finished.seconds - place.made.seconds > DAY_SECONDS;
             if is_late || place.made < latest && *finished >= latest {
-                // Dates that go back begin another series, which must not replace the one before.
+                // A step back in time starts a new backdated series, which must not displace the previous
+                // one.
                 rank += u32::from(place.made < last_chosen);
                 (last_chosen, place.rank) = (place.made, rank);
             } else {
@@ -55,7 +56,7 @@ pub fn places(snapshots: &[Candidate], standing: &[usize]) -> Vec<Place> {
     places
 }
 
-/// Sorts the indices `standing` from new to old.
+/// Sorts the indices in `standing`, newest first.
 pub fn newest_first(places: &[Place], mut standing: Vec<usize>) -> Vec<usize> {
     standing.sort_by_key(|at| std::cmp::Reverse((places[*at].made, places[*at].number, *at)));
     standing

@@ -1,7 +1,7 @@
 //! Names of snapshots, in one syntax for commands, plan files and runbooks.
 //!
-//! A name is `latest`, the beginning of an id, or a time; `@HOST` or `@HOST/JOB` narrows it down, and `~1`
-//! goes one back among the snapshots of the same host and job.
+//! A name is `latest`, an id prefix, or a time; `@HOST` or `@HOST/JOB` narrows it down, and `~1` selects the
+//! previous snapshot of the same host and job.
 
 use std::fmt;
 use std::path::Path;
@@ -13,7 +13,7 @@ use crate::repo::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::choose::host_of;
 use crate::repo::snapshot::{Snapshot, host_for_key};
 
-/// Fewest digits of an id in a name.
+/// Minimum length of an id prefix.
 const ID_DIGITS_MIN: usize = 4;
 
 /// The first part of a name.
@@ -22,11 +22,11 @@ pub enum Base {
     Latest,
     /// The snapshot whose id starts with these hexadecimal digits.
     Id(String),
-    /// The newest snapshot begun at or before this time, as typed.
+    /// The newest snapshot started at or before this time, which is kept as the user typed it.
     Time(String),
 }
 
-/// A typed name of a snapshot: `latest`, `latest@web1/nightly~2`, `1f3a9c7e`, `last tuesday`.
+/// A user-supplied snapshot name: `latest`, `latest@web1/nightly~2`, `1f3a9c7e`, `last tuesday`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SnapshotName {
     pub base: Base,
@@ -76,7 +76,7 @@ impl FromStr for SnapshotName {
         let (base, place) = rest.split_once('@').unwrap_or((rest, ""));
         let (host, job) = place.split_once('/').unwrap_or((place, ""));
         let is_host = host.is_empty() || host_for_key(plain(host)) == plain(host);
-        // After a colon comes a path.
+        // A job name cannot contain a colon, which would introduce a path.
         if !is_host || job.contains(':') || (base.len() < rest.len() && place.is_empty()) {
             return Err(expected());
         }
@@ -86,7 +86,7 @@ impl FromStr for SnapshotName {
         let base = match base {
             "latest" => Base::Latest,
             _ if is_id && (ID_DIGITS_MIN..=32).contains(&base.len()) => Base::Id(base.to_ascii_lowercase()),
-            // Whether the text is a time does not depend on the current one.
+            // Only the syntax is checked here, so any value will do for the current time.
             _ => match moment::parse(base, Timestamp { seconds: 1 << 31, nanos: 0 }) {
                 Ok(_) => Base::Time(base.to_owned()),
                 Err(_) => return Err(expected()),
@@ -96,10 +96,10 @@ impl FromStr for SnapshotName {
     }
 }
 
-/// Conditions for snapshots; all given kinds must hold.
+/// Selects snapshots: every field that is set must match.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Filter {
-    /// One of these hosts, or of these machines with a shared host name: `web[d0a5]`.
+    /// One of these hosts. `web[d0a5]` selects one of several machines that share a host name.
     pub hosts: Vec<String>,
     /// One of these jobs.
     pub jobs: Vec<String>,
@@ -107,9 +107,9 @@ pub struct Filter {
     pub tags: Vec<String>,
     /// A source that is or contains one of these absolute paths.
     pub paths: Vec<String>,
-    /// A complete database dump of this name, or of any if it is empty.
+    /// A complete database dump with this name; an empty name matches any dump.
     pub dump: Option<String>,
-    /// The id of this machine, whose snapshots are preferred where several have its host name at once.
+    /// This machine's id. Its snapshots are preferred if several active machines share its host name.
     pub machine: Option<String>,
 }
 
@@ -135,17 +135,17 @@ pub fn is_host(wanted: &str, host: &str) -> bool {
     host_for_key(plain(wanted)) == host_for_key(host)
 }
 
-/// True if `wanted` means the host of `snapshot`, and among several of that name its machine.
+/// True if `wanted` matches the host of `snapshot`, including any machine suffix in `wanted`.
 pub fn is_machine(wanted: &str, snapshot: &Snapshot) -> bool {
     is_host(wanted, &snapshot.host) && (plain(wanted) == wanted || host_of(snapshot) == wanted)
 }
 
-/// The host name in `web[d0a5]`.
+/// Strips the machine suffix: `web[d0a5]` becomes `web`.
 fn plain(wanted: &str) -> &str {
     wanted.strip_suffix(']').and_then(|rest| rest.rsplit_once('[')).map_or(wanted, |(host, _)| host)
 }
 
-/// True if `snapshot` holds a complete database dump called `name`, or any if that is empty.
+/// True if `snapshot` holds a complete database dump called `name`; an empty name matches any dump.
 fn holds_dump(snapshot: &Snapshot, name: &str) -> bool {
     let is_meant = |one: &Attachment| name.is_empty() || one.name == name;
     snapshot.attachments.iter().any(|one| one.kind == KIND_DATABASE && one.fault.is_none() && is_meant(one))

@@ -24,16 +24,16 @@ pub enum ConfigError {
         folder: &'static str,
         objects: usize,
     },
-    /// The config was deleted, and the bucket has kept it.
+    /// The config was deleted, but the bucket still has an old version.
     #[error(
         "the repository at {location} was deleted at {time}; `lifeboat recover --as-of {before}` \
          shows what it held before, and brings it back with --apply"
     )]
     Deleted {
         location: String,
-        /// When, by the store's clock.
+        /// The time of deletion, by the store's clock.
         time: String,
-        /// The last moment before that.
+        /// One second before the deletion.
         before: String,
     },
     #[error(
@@ -41,7 +41,7 @@ pub enum ConfigError {
          write it again with an exported key: lifeboat repair --identity FILE"
     )]
     Damaged { location: String, what: &'static str },
-    /// The JSON text is not that of a config.
+    /// The JSON is not a valid config.
     #[error(
         "the config of {location} is damaged; put it back from another copy of the repository, or write it \
          again with an exported key: lifeboat repair --identity FILE"

@@ -10,7 +10,7 @@ use crate::repo::config::error::ConfigError;
 pub struct Fingerprint(pub [u8; 32]);
 
 impl Fingerprint {
-    /// All 64 hexadecimal digits, for programs.
+    /// All 64 hexadecimal digits, for machine-readable output.
     pub fn to_hex(&self) -> String {
         hex::encode(&self.0)
     }
@@ -33,7 +33,7 @@ impl Fingerprint {
     }
 }
 
-/// The hexadecimal digits of a fingerprint that somebody wrote down; none if it is not valid.
+/// Normalises a user-supplied fingerprint to its hexadecimal digits; `None` if it is invalid.
 pub fn digits(pinned: &str) -> Option<String> {
     let separators = ['-', ':', ' ', '\t', '\n', '\r'];
     let digits: String = pinned.to_ascii_lowercase().replace(separators, "");

@@ -1,8 +1,8 @@
 //! Later generations of the repository's keys: `keys/generations/<8 digits>`, signed by its root key.
 //!
-//! `config` is written once and names the first generation. Each rotation creates the next of these objects,
-//! and only the first one succeeds, so that of two rotations at the same moment only one happens. It lists
-//! all generations, so only the newest has to be read.
+//! `config` is written once and names the first generation. Each rotation creates the next numbered object
+//! exclusively, so only one of two concurrent rotations succeeds. Each object lists all generations, so only
+//! the newest has to be read.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -68,7 +68,7 @@ fn decode(body: &[u8], signer: &PublicKey) -> Option<Vec<Generation>> {
     Some(serde_json::from_slice::<Body>(line).ok()?.generations)
 }
 
-/// Adds the last of `generations`, which is used from then on; returns false if somebody else has added one.
+/// Publishes the last of `generations` as current. Returns false if another rotation won the race.
 pub fn add(client: &Client, root: &SigningKey, generations: &[Generation]) -> Result<bool, StoreError> {
     let mut body = json_line(&Body { generations: generations.to_vec() });
     let signature = signature_to_text(&root.sign(SIGN_CONTEXT, &body));

@@ -1,4 +1,4 @@
-//! Errors of a slot's keys, which always name the slot.
+//! Errors about a slot's keys. Messages always name the slot.
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;

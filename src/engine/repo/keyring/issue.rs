@@ -1,4 +1,4 @@
-//! Creates keys: those of a new repository, and those of a new slot.
+//! Generates keys for new repositories and new slots.
 
 use crate::base::role::Role;
 use crate::base::secret::Secret32;
@@ -14,13 +14,13 @@ use crate::repo::slots::contents::{Contents, GenerationKeys, HexSecret, Identity
 use crate::repo::slots::name::is_label;
 
 impl Keyring {
-    /// All keys of a new repository, as a restorer has them, and the matching config.
+    /// Generates the config and the restorer keyring of a new repository.
     pub fn create(chunker: ChunkerSpec, label: &str, created: Timestamp) -> (Config, Keyring) {
         Self::create_with(random_secret(), chunker, label, created)
     }
 
-    /// All keys of a new repository that uses the same chunk boundaries and ids as this one, so that copies
-    /// between the two need not be cut again. They have nothing else in common.
+    /// Generates keys for a new repository with the same chunk boundaries and ids as this one, so that copies
+    /// between the two need no rechunking. The repositories share nothing else.
     pub fn create_alike(&self, label: &str, created: Timestamp) -> (Config, Keyring) {
         Self::create_with(self.dedup_secret().clone(), self.chunker().clone(), label, created)
     }
@@ -43,7 +43,7 @@ impl Keyring {
         let config = Config { created, public: public.clone(), capabilities: Default::default() };
         let contents = restorer_contents(public, dedup, root, vec![keys], label, created);
         let keyring = Self::from_contents(contents, &config, "the new repository")
-            // Created to match; an invalid label is only detected when a slot is created.
+            // Cannot fail: keys and config were made together, and the label is validated only for a slot.
             .expect("fresh keys agree with their own config");
         (config, keyring)
     }
@@ -71,7 +71,7 @@ impl Keyring {
 }
 
 impl GenerationKeys {
-    /// New keys, as a restorer has them.
+    /// Generates a full set of keys, as held by a restorer.
     pub fn generate(number: u32) -> Self {
         let new = || IdentityField(Identity::generate());
         Self { number, index: new(), meta: Some(new()), data: Some(new()) }
@@ -88,7 +88,7 @@ impl GenerationKeys {
     }
 }
 
-/// A restorer's contents from the secrets alone, with a new signing key for any host.
+/// Builds a restorer slot's contents from the bare secrets, with a new signing key for any host.
 pub(crate) fn restorer_contents(
     public: PublicHalves,
     dedup: Secret32,
@@ -104,7 +104,7 @@ pub(crate) fn restorer_contents(
         label: label.into(),
         created,
         public,
-        // Replaced at once, together with its certificate.
+        // Placeholder: `certify` below replaces the seed and the certificate.
         signing_seed: HexSecret(root.seed().clone()),
         certificate: nobody,
         identity: IdentityField(Identity::generate()),

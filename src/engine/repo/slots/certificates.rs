@@ -1,8 +1,8 @@
 //! The companion files of a key slot: the certificate of its signing key, `keys/<slot>.json`, and the keys
 //! added by rotations, `keys/<slot>.<8 hex>`.
 //!
-//! Only its holder can open a slot. But whoever removes it has to know which key to revoke, and whoever
-//! rotates the keys has to encrypt new ones for its holder. So the certificate is not encrypted.
+//! Only its holder can open a slot. But removing a slot requires knowing which key to revoke, and a rotation
+//! must encrypt new keys for the holder. The certificate provides both, so it is stored unencrypted.
 
 use bytes::Bytes;
 
@@ -25,14 +25,14 @@ use crate::store::refetch::Unread;
 /// The suffix of a certificate's name.
 const SUFFIX: &str = ".json";
 
-/// True if an object of this name belongs to a key slot, or lists the repository's keys.
+/// True if `key` names a slot's companion file or a list of key generations.
 pub fn is_companion(key: &str) -> bool {
     let Some(name) = key.strip_prefix(PREFIX) else { return false };
     let of_slot = |suffix| name.strip_suffix(suffix).is_some_and(|slot| SlotName::parse(slot).is_some());
     name.starts_with("generations/") || of_slot(SUFFIX) || of_slot(removal::SUFFIX) || is_renewal(key)
 }
 
-/// True if an object of this name has the keys that a slot got with a rotation.
+/// True if `key` names a file of rotated keys for a slot.
 pub fn is_renewal(key: &str) -> bool {
     let parts = key.strip_prefix(PREFIX).and_then(|name| name.rsplit_once('.'));
     parts.is_some_and(|(slot, digits)| SlotName::parse(slot).is_some() && hex::decode::<4>(digits).is_some())
@@ -46,8 +46,8 @@ pub(super) fn failed(slot: &str, source: StoreError) -> SlotError {
     SlotError::Store { slot: slot.into(), source: Box::new(source) }
 }
 
-/// The name of the keys that `slot` gets with the generation `newest`. It differs between rotations, so that
-/// the remains of an interrupted one do not block the next.
+/// The name of the file that gives `slot` the keys of generation `newest`. The name differs for each attempt,
+/// so that leftovers of an interrupted rotation do not block the next.
 pub(in crate::repo) fn renewal_key(slot: &str, newest: &Generation) -> Result<Key, SlotError> {
     let digits = hex::encode(&blake3::hash(newest.index.to_string().as_bytes()).as_bytes()[..4]);
     key_of(slot, &format!(".{digits}"))
@@ -58,12 +58,12 @@ pub(super) fn store_certificate(
     slot: &str,
     certificate: &SignedCertificate,
 ) -> Result<(), SlotError> {
-    // Two texts can always be serialised.
+    // Serialising two strings cannot fail.
     let body = Bytes::from(serde_json::to_vec(certificate).expect("serialisable"));
     spare::create(client, &key_of(slot, SUFFIX)?, body).map_err(|source| failed(slot, source))
 }
 
-/// The certificate of the signing key in `slot`, whose role and label must match: it may have been swapped.
+/// Reads the certificate of `slot`. Checks its role and label against the name, to detect a swap.
 pub fn certificate_of(client: &Client, public: &PublicHalves, slot: &str) -> Result<Certificate, SlotError> {
     let unknown = |what: String| SlotError::Certificate { slot: slot.into(), what };
     let decode = |body: &Bytes| decode(slot, body, &public.signer, public.id);
@@ -89,7 +89,7 @@ fn decode(
     }
 }
 
-/// Whether `body` may be the object `key` below `keys/`; `None` where only its owner can tell.
+/// Whether `body` is valid for the object `key` below `keys/`; `None` if only its owner can verify it.
 pub fn is_sound(keyring: &Keyring, key: &str, body: &[u8]) -> Option<bool> {
     if key.starts_with(generations::PREFIX) {
         return Some(generations::is_signed(body, keyring.signer()));
@@ -117,7 +117,7 @@ fn is_age_file(body: &[u8]) -> bool {
     let Some(mac) = rest.windows(5).position(|window| window == b"\n--- ") else { return false };
     let line = &rest[mac + 5..];
     let Some(end) = line.iter().position(|byte| *byte == b'\n') else { return false };
-    // 32 bytes in base64 without padding.
+    // The MAC is 32 bytes, or 43 characters of unpadded base64.
     end == 43 && rest.starts_with(b"-> ") && line.len() - end > AGE_PAYLOAD_MIN
 }
 

@@ -1,8 +1,8 @@
 //! The contents of a key slot, as JSON: the plaintext of a small age file.
 //!
 //! The format can be used without Lifeboat: `age -d` decrypts a restorer's slot, and the identities under
-//! `keys` decrypt every object. Secrets are read directly into memory that is wiped, and parse errors
-//! contain no text, because that text would be secret.
+//! `keys` decrypt every object. Secrets are read directly into memory that is wiped on drop, and parse errors
+//! never quote the input.
 
 use std::fmt;
 
@@ -33,7 +33,7 @@ pub struct Contents {
     pub public: PublicHalves,
     /// Seed of the slot's Ed25519 signing key (64 hexadecimal digits).
     pub signing_seed: HexSecret,
-    /// The root's certificate for that key.
+    /// The root key's certificate for the signing key.
     pub certificate: SignedCertificate,
     /// The private half of the certificate's recipient, which opens later generations of `keys`.
     pub identity: IdentityField,
@@ -60,7 +60,7 @@ pub struct GenerationKeys {
     pub data: Option<IdentityField>,
 }
 
-/// The keys that a rotation has added for one slot, with the earlier ones: the plaintext of a small age file.
+/// The plaintext of the age file that a rotation writes for a slot: the keys of all generations so far.
 #[derive(Serialize, Deserialize)]
 pub struct Renewal {
     pub keys: Vec<GenerationKeys>,
@@ -73,7 +73,7 @@ struct SchemaOnly {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Unreadable {
-    /// It has a newer schema, written by a later release.
+    /// The slot has a newer schema, written by a later release.
     Newer(u32),
     Malformed,
 }
@@ -84,7 +84,7 @@ impl Contents {
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Self, Unreadable> {
-        // Errors of serde_json quote the text, so none of them leaves this function.
+        // Discard serde_json's errors, because they quote the secret input.
         let SchemaOnly { schema } = serde_json::from_slice(bytes).map_err(|_| Unreadable::Malformed)?;
         match schema {
             SCHEMA_VERSION => serde_json::from_slice(bytes).map_err(|_| Unreadable::Malformed),
@@ -95,7 +95,7 @@ impl Contents {
 }
 
 impl GenerationKeys {
-    /// These keys without those that `role` must not have.
+    /// A copy with only the keys that `role` may hold.
     pub fn of_role(&self, role: Role) -> Self {
         let mut keys = self.clone();
         keys.data = keys.data.filter(|_| role >= Role::Restorer);
@@ -114,11 +114,11 @@ impl Renewal {
     }
 }
 
-/// A line of JSON with the keys of this many generations.
+/// Serialises `value` as one line of JSON; `generations` determines the buffer size.
 fn encode(value: &impl Serialize, generations: usize) -> Zeroizing<Vec<u8>> {
-    // Allocated in full, so that growing leaves no copy behind: a generation takes less than 1 KiB.
+    // Preallocate, because reallocation would leave unwiped copies. A generation takes less than 1 KiB.
     let mut bytes = Zeroizing::new(Vec::with_capacity((16 << 10) + generations * 1024));
-    // Every field has a text form, and writing to a Vec cannot fail.
+    // Every field is serialisable, and writing to a `Vec` cannot fail.
     serde_json::to_writer(&mut *bytes, value).expect("serialisable");
     bytes.push(b'\n');
     bytes

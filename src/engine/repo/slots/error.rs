@@ -1,4 +1,4 @@
-//! Errors of key slots, which always name the slot or the store.
+//! Key slot errors. Messages always name the slot or the store.
 
 use crate::base::error_kind::ErrorKind;
 use crate::crypto::error::CryptoError;
@@ -14,7 +14,6 @@ pub enum SlotError {
     NoIdentity { location: String },
     #[error("{location} has no key slots: they were deleted; put them back, or use an exported key")]
     NoSlots { location: String },
-    /// The passphrase does not open any of the slots that take one.
     #[error("wrong passphrase: it opens none of the passphrase slots of {location} ({slots} tried)")]
     WrongPassphrase {
         location: String,
@@ -38,7 +37,7 @@ pub enum SlotError {
     /// A slot was opened, but its contents are invalid.
     #[error(transparent)]
     Key(#[from] KeyError),
-    /// A slot could not be opened, although it may be for these identities.
+    /// A slot failed to open, although it may be meant for one of the given identities.
     #[error("key slot {slot} cannot be opened")]
     Open { slot: String, source: CryptoError },
     #[error("cannot seal a key slot to {recipient}")]
@@ -56,7 +55,6 @@ pub enum SlotError {
          --not-stolen`"
     )]
     Certificate { slot: String, what: String },
-    /// Somebody else has rotated the keys at the same time.
     #[error("the keys were rotated by somebody else at the same time; nothing is left to do")]
     Rotated,
     #[error("the key slots cannot be listed")]
@@ -70,14 +68,13 @@ pub enum SlotError {
          repository; add another first"
     )]
     LastRestorer { slot: String },
-    /// The new slot exists, but the old one could not be deleted.
     #[error(
         "the new key slot {new} is in place, but the old one, {old}, could not be deleted; delete it by hand"
     )]
     OldRemains { old: String, new: String, source: Box<StoreError> },
     #[error("the exported key cannot be used: {what}")]
     Export {
-        /// The problem, without quoting the text.
+        /// A description of the problem that never quotes the secret input.
         what: String,
     },
 }

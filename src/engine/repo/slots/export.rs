@@ -1,9 +1,9 @@
-//! Exports a restorer's secrets as text for paper (`key export`), and reads it back.
+//! Exports a restorer's secrets as printable text (`key export`), and reads that text back.
 //!
 //! The text is an age identity file: stock `age -d -i EXPORT` decrypts every object with it. Values that age
-//! has no line for (dedup secret, root key, public parameters) are in comments of the form `# name: value`.
-//! When read back, it needs neither slots nor config: both can be recreated from it. The last comment,
-//! `check`, is a checksum over all relevant lines, because such texts are sometimes typed by hand.
+//! has no syntax for (dedup secret, root key, public parameters) are in comments of the form `# name: value`.
+//! An export works without slots or config, and both can be recreated from it. The last comment, `check`, is
+//! a checksum over all relevant lines, because exports are sometimes typed in by hand.
 
 use std::fmt::Write as _;
 
@@ -27,12 +27,12 @@ use crate::repo::slots::error::SlotError;
 const MARKER: &str = "Lifeboat key export, version ";
 const EXPORT_MAX_BYTES: usize = 1 << 20;
 
-/// The text with all secrets of a restorer's keyring.
+/// Exports all secrets of a restorer's keyring as text.
 pub fn export_text(keyring: &Keyring, config: &Config) -> Result<SecretText, SlotError> {
     let root = keyring.root("exporting the keys")?;
     keyring.need_newest()?;
     let contents = keyring.contents();
-    // Allocated in full, so that growing leaves no copy behind: a generation takes less than 1 KiB.
+    // Preallocate, because reallocation would leave unwiped copies. A generation takes less than 1 KiB.
     let mut text = String::with_capacity((8 << 10) + contents.keys.len() * 1024);
     let public = &contents.public;
     let spec =
@@ -92,7 +92,7 @@ impl Check {
     }
 }
 
-/// The contents of an exported text.
+/// A parsed key export.
 pub struct Exported {
     public: PublicHalves,
     dedup: Secret32,
@@ -102,7 +102,7 @@ pub struct Exported {
 }
 
 impl Exported {
-    /// Reads the text. Checksums and the public half before each identity reveal typing errors.
+    /// Parses an export. Typing errors are caught by checksums and by the public key above each identity.
     pub fn parse(text: &SecretText) -> Result<Self, SlotError> {
         let text = text.expose();
         if text.len() > EXPORT_MAX_BYTES {
@@ -135,7 +135,7 @@ impl Exported {
         &self.public
     }
 
-    /// Adds later generations of keys to `config` that the store has lost.
+    /// Adds to `config` any later key generations that the store has lost.
     pub fn complete(&self, config: &mut Config) {
         let known = &mut config.public.generations;
         if self.public.generations.starts_with(known) {
@@ -174,7 +174,7 @@ impl std::fmt::Debug for Exported {
     }
 }
 
-/// The private half on the next line: generation, name, and its public half.
+/// A comment that announces the identity on the next line: its generation, kind and public key.
 struct Announced {
     generation: u32,
     name: &'static str,
@@ -248,7 +248,7 @@ impl Found {
         };
         let (mut keys, mut generations) = (Vec::new(), Vec::new());
         let last = self.identities.iter().map(|held| held.0).max().ok_or_else(|| missing("identity"))?;
-        // `one` ends this at the first gap, so a wrong large number costs nothing.
+        // The loop fails at the first missing generation, so a huge bogus `last` is harmless.
         for number in 1..=last {
             let (data, meta, index) = (one(number, "data")?, one(number, "meta")?, one(number, "index")?);
             generations.push(Generation {

@@ -1,7 +1,7 @@
 //! Names of key slots: `<role>-<label>-<8 hexadecimal digits>`, so that a listing shows who has keys.
 //!
-//! Names are not authenticated, because a store can rename objects. They only determine the order in which
-//! slots are tried, and inform people; the rights of a slot depend on its contents.
+//! Names are not authenticated, because a store can rename objects. They only inform users and determine the
+//! order in which slots are tried; a slot's permissions depend on its contents.
 
 use std::fmt;
 

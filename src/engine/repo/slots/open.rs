@@ -23,10 +23,10 @@ use crate::store::error::StoreError;
 use crate::store::refetch::{REFETCHES_MAX, Unread};
 use crate::sys::process;
 
-/// Most bytes of slots kept while trying: a slot has about 3 KiB.
+/// Maximum bytes of slots held in memory during the search; a slot is about 3 KiB.
 const TRIED_MAX_BYTES: usize = 64 << 20;
-/// Limits the work for trying passphrases, in units of scrypt's N, because the store could increase it:
-/// enough for two thousand slots from this release, or for 32 of the most expensive.
+/// Maximum total work for trying passphrases, in units of scrypt's N, because a malicious store could inflate
+/// the cost. Enough for two thousand slots from this release, or 32 at the highest work factor.
 const PASSPHRASE_WORK_MAX: u64 = 32 << WORK_FACTOR_MAX;
 
 /// The caller's preferences among the slots that can be opened.
@@ -44,12 +44,12 @@ impl Default for Wish<'_> {
     }
 }
 
-/// Tries identities on a store's slots until the required role opens; else returns the greatest role.
+/// Tries the identities until a slot with the required role opens, or returns the highest role found.
 ///
-/// Slots are tried in rounds of increasing effort, so that nobody is asked for a passphrase unnecessarily:
-/// first those with the smallest sufficient role, and of these the ones with this machine's name. So a host
-/// finds its own slot without reading those of others. A slot that does not match `config` is skipped, and
-/// only reported if no other opens: an interrupted `init` leaves such slots.
+/// Slots are tried in rounds of increasing effort, so that nobody is asked for a passphrase unnecessarily.
+/// Slots with the lowest sufficient role come first, starting with those labelled with this machine's name,
+/// so a host finds its own slot without reading the others. A slot that does not match `config`, as left by
+/// an interrupted `init`, is skipped, and reported only if no other slot opens.
 pub fn open_any(
     client: &Client,
     config: &Config,
@@ -97,7 +97,6 @@ pub fn open_any(
     })
 }
 
-/// A search through the slots.
 struct Search<'a> {
     client: &'a Client,
     config: &'a Config,
@@ -116,10 +115,10 @@ impl Search<'_> {
 
     fn try_all(&mut self, wish: &Wish<'_>) -> Result<(), SlotError> {
         let mut slots = list_slots(self.client)?;
-        // Already tried, and each wrong passphrase takes a second.
+        // Skip the hinted slot: it was already tried, and each wrong passphrase costs a second.
         slots.retain(|slot| wish.slot != Some(slot.name.as_str()));
         let host = host_for_key(&process::host_name());
-        // Unusual names last. The sort is stable, so names stay in order.
+        // Slots with unparsable names go after all sufficient roles. The stable sort keeps names in order.
         slots.sort_by_key(|slot| {
             let parts = slot.parts.as_ref();
             let role = parts.map(|parts| parts.role);
@@ -137,7 +136,7 @@ impl Search<'_> {
         Ok(())
     }
 
-    /// Reads all slots again and tries those that changed, perhaps by transmission damage; false if none.
+    /// Refetches the slots in case of corruption in transit, and retries any that differ. False if none does.
     fn try_what_reads_differently(&mut self, role: Role) -> Result<bool, SlotError> {
         let mut changed = Vec::new();
         for (name, before) in std::mem::take(&mut self.read) {
@@ -149,7 +148,7 @@ impl Search<'_> {
         Ok(!changed.is_empty())
     }
 
-    /// A slot that was damaged or lost in the store is opened by its copy.
+    /// Tries the spare copies of slots that are damaged or missing in the store.
     fn try_spares(&mut self, role: Role) -> Result<(), SlotError> {
         let list = |source| SlotError::List { source: Box::new(source) };
         let mut found = Vec::new();
@@ -181,7 +180,7 @@ impl Search<'_> {
         }
     }
 
-    /// The slots to try with this effort: for passphrases only those that take one, cheapest first.
+    /// The slots to try at this effort. The passphrase round gets only passphrase slots, cheapest first.
     fn in_order(&self, effort: Effort, names: &[String]) -> Vec<String> {
         let names = names.iter().cloned();
         if effort != Effort::Costly {
@@ -201,7 +200,7 @@ impl Search<'_> {
         costed.into_iter().take_while(is_affordable).map(|(_, name)| name).collect()
     }
 
-    /// Tries one slot; returns true if it gave a keyring.
+    /// Tries one slot; returns true if it opened.
     fn try_slot(&mut self, name: &str, effort: Effort) -> bool {
         match self.open(name, effort) {
             Ok(None) => false,
@@ -237,7 +236,7 @@ impl Search<'_> {
         Ok(Some(Keyring::from_contents(contents, self.config, name)?))
     }
 
-    /// Adds keys from rotations since the slot was created; without them it still reads older data.
+    /// Adds keys from rotations since the slot was created. Without them, the slot can only read older data.
     fn renew(&self, contents: &mut Contents, name: &str) -> Result<(), SlotError> {
         let key = renewal_key(name, self.config.current())?;
         let open = |sealed: &Bytes| sealed::open(std::slice::from_ref(&contents.identity.0), sealed);
@@ -254,7 +253,7 @@ impl Search<'_> {
             what: "its newer keys are not valid keys",
         })?;
         contents.keys = renewal.keys;
-        // `Keyring::from_contents` checks that the private keys match these.
+        // `Keyring::from_contents` checks that the private keys match these public keys.
         contents.public.generations.clone_from(&self.config.public.generations);
         Ok(())
     }

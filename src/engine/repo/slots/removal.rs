@@ -1,8 +1,8 @@
 //! Records of removed key slots: `keys/<slot>.removed`.
 //!
-//! A replica that missed a deletion still has the slot, which then opens the repository there, and may be
-//! taken for one that the others have lost. So a removal leaves a signed record, which every replica gets,
-//! and from which any machine can repeat the deletion without a key. A slot may be removed by a restorer, or
+//! A replica that missed a deletion still has the slot. The slot would open the repository there, and could
+//! be mistaken for an object that the other replicas have lost. So a removal leaves a signed record on every
+//! replica, which lets any machine repeat the deletion without a key. A slot may be removed by a restorer, or
 //! by its own key, as when a passphrase is changed.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -35,10 +35,10 @@ struct Removal {
     slot: String,
 }
 
-/// Records that the key in `keyring` removes `slot`. Repeating it changes nothing.
+/// Writes a removal record for `slot`, signed with `keyring`. Idempotent.
 pub(super) fn note(client: &Client, keyring: &Keyring, slot: &str) -> Result<(), SlotError> {
     let body = Removal { schema: SCHEMA.into(), slot: slot.into() };
-    // Two texts can always be serialised.
+    // Serialising two strings cannot fail.
     let body = record::encode(keyring, SIGN_CONTEXT, &body).expect("serialisable");
     let key = Key::new(format!("{PREFIX}{slot}{SUFFIX}")).map_err(|source| failed(slot, source))?;
     match spare::create(client, &key, Bytes::from(body)) {
@@ -47,13 +47,13 @@ pub(super) fn note(client: &Client, keyring: &Keyring, slot: &str) -> Result<(),
     }
 }
 
-/// The signer of the record `body` that `slot` was removed, if it is valid in this repository.
+/// Verifies that `body` is a removal record for `slot` in this repository, and returns its signer.
 pub(super) fn decode(root: &PublicKey, id: RepositoryId, slot: &str, body: &[u8]) -> Option<Certificate> {
     let (removal, by) = record::decode_for::<Removal>(root, id, SIGN_CONTEXT, body).ok()?;
     (removal.slot == slot).then_some(by)
 }
 
-/// Removed slots of which something is left in `listed`, with the names of those objects.
+/// Maps each removed slot that still has objects in `listed` to the names of those objects.
 pub(super) fn remains<'a>(
     client: &Client,
     listed: impl Iterator<Item = &'a str> + Clone,
@@ -72,7 +72,7 @@ pub(super) fn remains<'a>(
     if remains.is_empty() {
         return remains;
     }
-    // Anybody who may create objects could have written a record.
+    // Verify the removal records: anyone with write access could have forged them.
     match Config::load(client) {
         Ok(config) => remains.retain(|slot, _| is_removed(client, &config.public, slot)),
         Err(_) => remains.clear(),
@@ -90,7 +90,7 @@ fn is_removed(client: &Client, public: &PublicHalves, slot: &str) -> bool {
     key.is_ok_and(|key| spare::get_verified(client, &key, limits::SLOT_MAX_BYTES, decode).is_ok())
 }
 
-/// Deletes again what replicas still have of removed slots. Returns the names of the slots.
+/// Deletes the leftovers of removed slots from all replicas. Returns the names of those slots.
 pub fn repeat(client: &Client) -> Result<Vec<String>, SlotError> {
     let listed = client.list(PREFIX).map_err(|source| SlotError::List { source: Box::new(source) })?;
     let remains = remains(client, listed.iter().map(|meta| meta.key.as_str()));

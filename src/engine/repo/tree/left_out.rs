@@ -1,4 +1,4 @@
-//! The part of a directory that its tree does not have: a restore that deletes leaves it alone.
+//! Records the entries omitted from a directory's tree, so that `restore --delete` spares them.
 
 use serde::{Deserialize, Serialize};
 
@@ -13,17 +13,17 @@ pub struct LeftOut {
     pub names: Vec<Vec<u8>>,
     /// Names of entries that should have been included, but could not be read.
     pub unread: Vec<Vec<u8>>,
-    /// Hashes of names that were removed from the snapshot later, because the name may be the secret part.
+    /// Names that were later removed from the snapshot, hashed because a name may itself be the secret.
     pub taken_out: Vec<String>,
-    /// True if everything else in the directory was excluded too, whether it existed or was created later: in
-    /// a mount point that was not entered, a tagged cache, or a directory on the way to a source.
+    /// True if every name not in the tree is excluded, even if it is created later. Set for a mount point
+    /// that was not entered, a tagged cache, or an ancestor of a source.
     pub rest: bool,
     /// In the tree of `/`: the rules of the whole backup, if it had any.
     pub rules: Option<Rules>,
 }
 
 impl LeftOut {
-    /// Everything that is not in the tree.
+    /// Marks everything that is not in the tree as left out.
     pub fn everything() -> Self {
         Self { rest: true, ..Self::default() }
     }
@@ -40,7 +40,7 @@ impl LeftOut {
         self.rest || has(&self.names) || has(&self.unread) || self.taken_out.contains(&name_hash(name))
     }
 
-    /// Notes that `name` was taken out of the tree.
+    /// Records that `name` was removed from the tree.
     pub fn take_out(&mut self, name: &[u8]) {
         self.taken_out.push(name_hash(name));
     }
@@ -93,7 +93,7 @@ fn name_hash(name: &[u8]) -> String {
     hex::encode(&blake3::derive_key("lifeboat v1 name taken out of a snapshot", name)[..16])
 }
 
-/// The beginning of a [`LeftOut`] line, which no entry has.
+/// The prefix that distinguishes a [`LeftOut`] line from an entry.
 pub(super) const MARK: &[u8] = br#"{"left_out":"#;
 
 #[derive(Serialize, Deserialize)]

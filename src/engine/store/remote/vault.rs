@@ -1,4 +1,4 @@
-//! Versions, retention and archive classes through the wrapper: every operation may be repeated without harm.
+//! Forwards version, retention and archive operations through the wrapper. All are safe to retry.
 
 use std::ops::Range;
 

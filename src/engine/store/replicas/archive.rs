@@ -1,7 +1,7 @@
 //! Cold storage behind a set of replicas: an object is as warm as its warmest copy.
 //!
-//! Replicas whose copy turned out to be cold are asked last from then on, so that one that can answer at once
-//! is preferred to one that costs money and time.
+//! Once a replica's copy is known to be cold, that replica is asked last, because a warm-up costs money and
+//! time.
 
 use std::sync::Arc;
 
@@ -14,7 +14,7 @@ use crate::store::replicas::{ReplicatedStore, Set};
 use crate::store::{Store, StoreFuture};
 
 impl Archive for ReplicatedStore {
-    /// If only a replica without archive classes could have it warm, it is asked: it may lack the object.
+    /// A replica without archive classes does not prove the object warm, because it may lack the object.
     fn may_be_cold(&self, key: &Key) -> bool {
         let is_surely_warm = |member: &Arc<Member>| {
             let store = member.store();
@@ -46,7 +46,7 @@ impl Archive for ReplicatedStore {
 }
 
 impl Set {
-    /// Replicas that work and have the object, as far as is known; in the configured order.
+    /// Healthy replicas that are believed to have the object, in the configured order.
     fn holders(&self, key: &Key) -> impl Iterator<Item = &Arc<Member>> {
         self.members().iter().filter(move |member| {
             member.state() == State::Closed && !member.queue.hides(key) && !member.queue.contains(key)

@@ -1,45 +1,46 @@
 //! The circuit breaker: after failures, a replica gets no requests for a while, then a single trial.
 //!
-//! Pure: the time is passed in. While closed, it lets everything pass. After a few failures in a row it
-//! opens, for a time that doubles with every failed trial and has a random part, so that hosts do not return
-//! all at once. Half-open, it lets one request through, whose outcome decides.
+//! A closed breaker lets every request through, and opens after a few consecutive failures. The open period
+//! doubles with every failed trial and is jittered, so that hosts do not all return at once. A half-open
+//! breaker lets one trial request through, which closes or reopens it. The module is pure: callers pass in
+//! the time.
 
 use std::time::Duration;
 
 use crate::store::random::{fraction, mix};
 
-/// Failures in a row that open it.
+/// Consecutive failures that open the breaker.
 const FAILURES_MAX: u32 = 3;
-/// How long it stays open at first.
+/// How long the breaker stays open the first time.
 const FIRST_PAUSE: Duration = Duration::from_secs(1);
-/// How long it stays open at most, before the random part.
+/// Maximum time the breaker stays open, before jitter.
 const LONGEST_PAUSE: Duration = Duration::from_secs(60);
 /// A trial without an outcome counts as failed after this time.
 const TRIAL_LIMIT: Duration = Duration::from_secs(120);
 
-/// The requests that a breaker lets through.
+/// A breaker's state, which determines the requests it lets through.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum State {
     Closed,
     Open,
-    /// One request, as a trial.
+    /// Lets one trial request through.
     HalfOpen,
 }
 
 #[derive(Clone, Debug, Default)]
 pub struct Breaker {
     failures: u32,
-    /// Trials that failed since it was last closed.
+    /// Failed trials since the breaker was last closed.
     trials: u32,
     until: Option<Duration>,
     trial_since: Option<Duration>,
-    /// It opened because of wrong answers, so further answers do not close it.
+    /// The breaker opened because of damaged data, so only a successful trial closes it.
     pub is_misled: bool,
     random: u64,
 }
 
 impl Breaker {
-    /// A closed breaker; `seed` spreads its pauses.
+    /// A closed breaker; `seed` drives the jitter of its pauses.
     pub fn new(seed: u64) -> Self {
         Self { random: seed, ..Self::default() }
     }
@@ -96,7 +97,7 @@ impl Breaker {
         }
     }
 
-    /// `pause` times 0.5 to 1.5.
+    /// Adds jitter: scales `pause` by a random factor between 0.5 and 1.5.
     fn spread(&mut self, pause: Duration) -> Duration {
         self.random = mix(self.random);
         pause / 2 + pause.mul_f64(fraction(self.random))

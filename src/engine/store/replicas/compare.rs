@@ -14,7 +14,7 @@ use crate::store::key::Key;
 use crate::store::replicas::Set;
 use crate::store::replicas::member::{Listing, Member};
 
-/// The object without which a replica holds no repository.
+/// A replica holds a repository only if it has this object.
 const CONFIG: &str = "config";
 
 /// One replica compared with the union of all.
@@ -30,9 +30,9 @@ pub struct Compared {
     pub extra: Vec<String>,
     /// Objects that the others have deleted, or that nothing needs.
     pub garbage: Vec<String>,
-    /// Objects that cannot be judged while other replicas do not answer.
+    /// Objects that cannot be classified while other replicas are unreachable.
     pub unjudged: Vec<String>,
-    /// Objects whose size, or in a deep comparison contents, differ from most copies.
+    /// Objects that differ from most copies in size or, in a deep comparison, in contents.
     pub different: Vec<String>,
     pub unreadable: Vec<String>,
     /// Objects in cold storage, whose contents were therefore not compared.
@@ -53,7 +53,7 @@ impl Comparison {
         self.replicas.iter().flat_map(|one| &one.extra).cloned().collect()
     }
 
-    /// Sorts out the extra objects that are known to be `needed` or `garbage`.
+    /// Reclassifies the extra objects that are known to be `needed` or `garbage`.
     pub fn settle(&mut self, needed: &BTreeSet<String>, garbage: &BTreeSet<String>) {
         for one in self.replicas.iter_mut().filter(|one| one.is_reachable) {
             let extra: BTreeSet<String> = one.extra.drain(..).collect();
@@ -71,7 +71,6 @@ impl Comparison {
 }
 
 impl Compared {
-    /// Whether it has damaged copies.
     pub fn is_damaged(&self) -> bool {
         !self.different.is_empty() || !self.unreadable.is_empty()
     }
@@ -92,16 +91,16 @@ pub(super) struct Census {
 /// Whether an object that some replicas have belongs to the repository.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Standing {
-    /// It belongs to the repository.
+    /// The object belongs to the repository.
     Live,
-    /// Too few replicas have it.
+    /// Too few replicas have the object.
     Extra,
-    /// That depends on replicas that do not answer.
+    /// The answer depends on replicas that are unreachable.
     Unjudged,
 }
 
 impl Census {
-    /// Judges an object with these `holders`.
+    /// Classifies an object by the replicas that hold it.
     pub fn judge(&self, set: &Set, holders: &[(usize, u64)]) -> Standing {
         let required = holders.iter().filter(|(at, _)| set.members[*at].is_required()).count();
         if set.is_live(required, self.empty) {
@@ -137,7 +136,7 @@ impl Set {
         Census { listings, holders, empty, away }
     }
 
-    /// Counts snapshots that are on fewer required replicas than must hold a write.
+    /// Counts snapshots held by fewer required replicas than the write quorum.
     pub async fn count_thin_snapshots(&self) {
         let census = self.census("snapshots/").await;
         let is_thin = |holders: &&Vec<(usize, u64)>| {

@@ -1,10 +1,10 @@
-//! Brings replicas up to date: works off their queues, and copies objects that listings show to be missing.
+//! Brings replicas up to date: drains their queues, and copies objects missing from their listings.
 //!
 //! An object that too few replicas have may have been deleted on the others, and is only copied on request.
 //!
-//! Nothing is decrypted: bodies are copied as they are, so a damaged one looks like any other. Therefore an
-//! object is copied only if two replicas have the same (or only one has any), and a copy that differs is
-//! replaced only by one that is known to be right. It can be interrupted and repeated at any time.
+//! Bodies are copied without being decrypted, so damage cannot be detected directly. An object is therefore
+//! copied only if two replicas agree on it, or only one replica has it. A differing copy is replaced only by
+//! one known to be correct. The process can be interrupted and rerun at any time.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ use crate::store::replicas::queue::Task;
 const PARALLEL: usize = 4;
 const FAILURES_MAX: usize = 20;
 
-/// Tells right copies from wrong ones without a key, where there is a spare copy.
+/// Uses spare copies to distinguish good copies from damaged ones without a decryption key.
 #[derive(Clone, Copy, Debug)]
 pub struct Vouching {
     /// The name of an object's spare copy, if it has one.
@@ -36,7 +36,7 @@ pub struct Vouching {
     pub confirms: fn(&Key, &Bytes, &[Bytes]) -> bool,
 }
 
-/// The limits of a run, and the monitor that follows it.
+/// The limits and progress monitor for one catch-up run.
 pub struct Filling<'a> {
     pub vouching: Vouching,
     pub monitor: &'a dyn Monitor,
@@ -54,7 +54,7 @@ impl Filling<'_> {
 pub struct Filled {
     pub copied_objects: u64,
     pub copied_bytes: u64,
-    /// Copied from the only copy within reach, so that nothing shows whether it was damaged.
+    /// Objects copied from the only reachable copy, so any damage went undetected.
     pub uncompared_objects: u64,
     pub deleted_objects: u64,
     pub left_objects: u64,
@@ -62,7 +62,7 @@ pub struct Filled {
 }
 
 impl Set {
-    /// Works off the queue of the replica number `at`.
+    /// Processes the queue of replica `at`.
     pub async fn drain(self: &Arc<Self>, at: usize, filling: &Filling<'_>) -> Filled {
         let member = &self.members[at];
         let mut filled = Filled::default();
@@ -98,7 +98,8 @@ impl Set {
         filled
     }
 
-    /// Makes the replicas `which` equal to the others. The objects `also` count however few have them.
+    /// Syncs the replicas `which` with the others. Objects in `also` are copied however few replicas hold
+    /// them.
     pub async fn sync(
         self: &Arc<Self>,
         which: &[usize],
@@ -138,7 +139,7 @@ impl Set {
             }
             let bytes = keys.iter().map(|(_, _, size)| *size).fold(0, u64::saturating_add);
             filling.monitor.event(Event::Total { files: keys.len() as u64, bytes });
-            // What others refer to goes first: packs, then the index, then snapshots, and the config last.
+            // Copy in dependency order: packs, then the index, then snapshots, and the config last.
             keys.sort();
             let (before, count) = (filled.copied_objects, keys.len() as u64);
             self.copy_all(*at, keys.into_iter().map(|(_, key, _)| key).collect(), filling, filled).await;
@@ -190,7 +191,7 @@ impl Set {
                             filled.failures.push(format!("{key}: {}", chain(&error)));
                         }
                     }
-                    // Its task died; the object is still missing.
+                    // The copy task died, so the object is still missing.
                     Err(_) => {}
                 }
             }
@@ -200,8 +201,7 @@ impl Set {
         }
     }
 
-    /// Copies one object to the replica number `at`; returns the bytes copied, and whether anything confirmed
-    /// them.
+    /// Copies one object to replica `at`; returns the bytes copied and whether they were cross-checked.
     async fn copy_to(&self, at: usize, key: &Key, vouching: Vouching) -> Result<(u64, bool), StoreError> {
         let member = &self.members[at];
         let others = self.get_from_others(at, key).await?;
@@ -211,7 +211,7 @@ impl Set {
             let is_compared = others.len() > 1 || self.is_confirmed(key, body, vouching).await?;
             match member.write(key, body.clone(), false).await {
                 Ok(()) => return Ok((body.len() as u64, is_compared)),
-                // It arrived late, or another body is there.
+                // Either a delayed write has arrived, or the replica holds a different body.
                 Err(StoreError::AlreadyExists { .. }) => {}
                 Err(error) => return Err(error),
             }
@@ -233,8 +233,8 @@ impl Set {
         self.replace(at, key, right).await.map(|replaced| (if replaced { bytes } else { 0 }, true))
     }
 
-    /// Whether the only copy of `key` within reach agrees with its spare copy; false if it has none. Fails if
-    /// they contradict each other.
+    /// Whether the only reachable copy of `key` agrees with its spare copy; false if there is no spare. Fails
+    /// if they disagree.
     async fn is_confirmed(&self, key: &Key, body: &Bytes, vouching: Vouching) -> Result<bool, StoreError> {
         let spares = self.spares_of(key, vouching).await;
         if (vouching.confirms)(key, body, &spares) {
@@ -257,9 +257,9 @@ impl Set {
         }
     }
 
-    /// The right one of `copies`, in the order of the replicas: the only one, or else the only one with a
-    /// confirming spare copy. A majority decides only among confirmed copies, and where `is_voted`: damage
-    /// may have been copied.
+    /// Picks the correct body from `copies` (in replica order), preferring those confirmed by a spare copy.
+    /// If the candidates differ, a majority decides only if they are confirmed or `is_voted` is set, because
+    /// damage may have been replicated.
     async fn right_one(
         &self,
         key: &Key,
@@ -292,7 +292,7 @@ impl Set {
         copies
     }
 
-    /// The copies of the other replicas: until two are equal, or all of them for a key that is voted on.
+    /// Reads the other replicas' copies until two match. For a contested key, reads all of them.
     async fn get_from_others(&self, at: usize, key: &Key) -> Result<Vec<Bytes>, StoreError> {
         let (mut found, mut failure) = (Vec::new(), None);
         let mut others: Vec<usize> = (0..self.members.len()).filter(|other| *other != at).collect();

@@ -1,14 +1,14 @@
-//! Waits for several replicas: for all of them, or until enough have answered and a little longer.
+//! Waits for all replicas to answer, or for enough of them plus a grace period.
 
 use std::time::{Duration, Instant};
 
 use tokio::task::JoinSet;
 
-/// Once enough have answered, the rest get this many times as long as that took.
+/// The grace period, as a multiple of the time it took for enough replicas to answer.
 const GRACE_FACTOR: u32 = 4;
 
-/// Passes each replica's result and number to `see`, which returns whether that is enough. After that the
-/// others get four times as long again, but no less than `least`, and are then given up.
+/// Passes each replica's index and result to `see`, which returns true once it has enough. The others then
+/// get four times the elapsed time, but at least `least`, before they are abandoned.
 pub(super) async fn gather<T: Send + 'static>(
     mut work: JoinSet<(usize, T)>,
     least: Duration,

@@ -1,4 +1,4 @@
-//! Listings: the union of what the replicas have. A mirror that is behind hides nothing.
+//! Lists the union of all replicas, so that a lagging mirror hides nothing.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,9 +17,9 @@ use crate::store::replicas::member::{Listing, Member};
 const LEAST_GRACE: Duration = Duration::from_secs(1);
 
 impl Set {
-    /// Every object that any replica has, without those that are only waiting to be deleted there.
+    /// Every object on any replica, ignoring copies that are queued for deletion.
     pub(super) async fn list_union(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        // Every acknowledged object is in the result by now, but slower replicas may have more.
+        // `sight()` listings cover every acknowledged object, though slower replicas may have more.
         let answers = self.list_some(prefix, self.sight()).await?;
         if self.heard(&answers) < self.sight() {
             self.mark_incomplete();
@@ -27,16 +27,16 @@ impl Set {
         Ok(self.unite(answers, 0))
     }
 
-    /// Every object that is on as many required replicas as a write needs.
+    /// Every object held by a write quorum of the required replicas.
     pub async fn list_stored(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         Ok(self.unite(self.list_some(prefix, self.quorum()).await?, self.quorum()))
     }
 
-    /// The listings of the replicas that answer; if none does, the error of one.
+    /// The listings of the replicas that answer. If all fail, returns the first error.
     async fn list_some(&self, prefix: &str, enough: usize) -> Result<Vec<Option<Listing>>, StoreError> {
         check_prefix(prefix)?;
-        // Replicas with an open breaker are asked only if the others are too few. One that returns damaged
-        // data may still be the only one that has an object.
+        // Replicas with an open breaker are asked only if the others are too few. A replica that returned
+        // damaged data is always asked, because it may hold an object's only copy.
         let mut go: Vec<bool> =
             self.members.iter().map(|member| member.admits() || member.is_misled()).collect();
         let reached =
@@ -52,7 +52,7 @@ impl Set {
         Ok(answers)
     }
 
-    /// The listings of the replicas in `go`. After `enough` required ones, the others get a little longer.
+    /// Lists the replicas in `go`. Once `enough` required ones answer, the rest get a grace period.
     pub(super) async fn list_all(&self, prefix: &str, go: &[bool], enough: usize) -> Vec<Option<Listing>> {
         let mut listings = JoinSet::new();
         for (at, member) in self.members.iter().enumerate().filter(|(at, _)| go[*at]) {
@@ -91,7 +91,7 @@ impl Set {
     }
 }
 
-/// An object as most replicas list it; in a tie the larger, because damaged copies are usually truncated.
+/// Merges metadata using the most common size. The larger wins a tie, because damage usually truncates.
 fn common(metas: Vec<ObjectMeta>) -> Option<ObjectMeta> {
     let count = |size: u64| metas.iter().filter(|meta| meta.size == size).count();
     let size = metas.iter().map(|meta| (count(meta.size), meta.size)).max()?.1;

@@ -1,7 +1,8 @@
 //! Finds out which replicas take part: those that answer, and hold the same repository.
 //!
-//! An unmounted disk leaves an empty directory, and the first write may create a lost bucket again: neither
-//! counts as a new replica. A replica that refuses is left out for the whole run: nothing waits for it again.
+//! An unmounted disk leaves an empty directory, and the first write may recreate a lost bucket: neither
+//! counts as a new replica. A replica that returns an error is excluded for the whole run, so nothing waits
+//! for it again.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -20,7 +21,7 @@ use crate::store::replicas::member::Member;
 /// How long the others may take to answer once one replica has.
 const GRACE: Duration = Duration::from_millis(1500);
 
-/// The object by which replicas of one repository are recognized.
+/// The object that identifies which repository a replica holds.
 #[derive(Clone, Debug)]
 pub struct Token {
     pub key: Key,
@@ -30,7 +31,8 @@ pub struct Token {
 }
 
 impl Set {
-    /// Asks every replica for `token`; leaves out silent and foreign ones, and empty ones if not `welcome`.
+    /// Reads `token` from every replica. Excludes those that do not answer, hold another repository, or are
+    /// empty and not listed in `welcome`.
     pub async fn meet(&self, token: &Token, welcome: &[String]) {
         let mut asked = JoinSet::new();
         for (at, member) in self.members.iter().enumerate().filter(|(_, member)| member.store().is_some()) {
@@ -49,7 +51,7 @@ impl Set {
             .map(|answer| answer.as_ref().and_then(|body| (token.identity)(body.as_ref().ok()?)))
             .collect();
         let count = |id: &String| found.iter().flatten().filter(|other| *other == id).count();
-        // In a tie, the first in the configured order.
+        // In a tie, the first replica in the configured order wins.
         let Some(usual) = found.iter().flatten().rev().max_by_key(|id| count(id)).cloned() else { return };
         for ((member, answer), id) in self.members.iter().zip(answers).zip(found) {
             match (answer, id) {
@@ -73,7 +75,7 @@ impl Set {
         }
     }
 
-    /// Waits for replicas that have not answered yet, where a write needs them.
+    /// Waits for replicas that have not answered yet, if the write quorum needs them.
     pub(super) async fn await_quorum(&self) {
         let reached = || self.required().filter(|member| member.store().is_some()).count();
         let is_awaited = |member: &Arc<Member>| member.is_awaited.load(Ordering::SeqCst);
@@ -88,7 +90,7 @@ pub fn nothing_there(name: &str) -> String {
     format!("there is no repository in it; mount it, or fill it with `lifeboat replica sync {name}`")
 }
 
-/// Includes a slow replica again once it has shown that it holds the repository `usual`.
+/// Readmits a slow replica once it has shown that it holds the repository `usual`.
 async fn await_answer(member: Arc<Member>, store: Arc<dyn crate::store::Store>, token: Token, usual: String) {
     let limit = member.read_limit(0);
     let asked = tokio::time::timeout(limit, store.get_bounded(&token.key, token.max_bytes)).await;

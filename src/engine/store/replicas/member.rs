@@ -1,6 +1,6 @@
 //! One replica in use: its store, its health, and every request to it.
 //!
-//! All requests go through [`Member::ask`], which limits and measures their time and updates the breaker.
+//! All requests go through [`Member::ask`], which applies a timeout, measures speed and updates the breaker.
 
 use std::collections::HashSet;
 use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, AtomicUsize, Ordering};
@@ -19,7 +19,7 @@ use crate::store::replicas::spec::{ReplicaSpec, Role, Timing};
 use crate::store::replicas::speed::Speed;
 use crate::store::{ObjectMeta, Store};
 
-/// The lowest speed that is tolerated if nothing was measured and another replica can be asked.
+/// Minimum speed tolerated from an unmeasured replica when another replica can be asked.
 const UNTRIED_BYTES_PER_SECOND: u64 = 1 << 20;
 
 pub type Listing = Result<Vec<ObjectMeta>, StoreError>;
@@ -30,13 +30,13 @@ pub struct Member {
     pub queue: Queue,
     /// Writes that continue after the quorum has acknowledged them.
     pub tails: AtomicUsize,
-    /// Objects it missed since the set was opened.
+    /// Objects this replica has missed since the set was opened.
     pub missed: AtomicU64,
     /// Copies that were replaced since the set was opened.
     pub repaired: AtomicU64,
-    /// It has not answered yet, and is left out until it does.
+    /// True while the replica is excluded pending its first answer.
     pub is_awaited: AtomicBool,
-    /// Objects that were damaged when they came from it.
+    /// Number of damaged objects this replica has returned.
     damages: AtomicU32,
     store: RwLock<Result<Arc<dyn Store>, String>>,
     cold: Mutex<HashSet<Key>>,
@@ -52,12 +52,12 @@ struct Health {
     speed: Speed,
     error: Option<String>,
     answered: Option<Instant>,
-    /// When a write to it was last left to continue in the background.
+    /// When a write to this replica was last moved to the background.
     left_behind: Option<Instant>,
 }
 
 impl Member {
-    /// A replica with its store, or with the reason why that could not be opened.
+    /// Creates a replica from its store, or from the reason the store could not be opened.
     pub fn new(
         spec: ReplicaSpec,
         store: Result<Arc<dyn Store>, String>,
@@ -87,7 +87,7 @@ impl Member {
         self.spec.role == Role::Required
     }
 
-    /// Its store, unless it is left out.
+    /// The replica's store, unless the replica is excluded.
     pub fn store(&self) -> Option<Arc<dyn Store>> {
         self.store.read().unwrap_or_else(PoisonError::into_inner).as_ref().ok().cloned()
     }
@@ -96,7 +96,7 @@ impl Member {
         self.cold.lock().unwrap_or_else(PoisonError::into_inner).contains(key)
     }
 
-    /// Remembers whether its copy was warm.
+    /// Records whether this replica's copy of `key` is warm.
     pub fn note_warmth(&self, key: &Key, is_warm: bool) {
         let mut cold = self.cold.lock().unwrap_or_else(PoisonError::into_inner);
         if is_warm {
@@ -114,7 +114,7 @@ impl Member {
         *self.store.write().unwrap_or_else(PoisonError::into_inner) = Ok(store);
     }
 
-    /// Why it is left out, or its last failure.
+    /// Why the replica is excluded, or else its last error.
     pub fn trouble(&self) -> Option<String> {
         match &*self.store.read().unwrap_or_else(PoisonError::into_inner) {
             Err(why) => Some(why.clone()),
@@ -129,7 +129,7 @@ impl Member {
         }
     }
 
-    /// Whether its breaker opened because of wrong answers rather than missing ones.
+    /// Whether the breaker opened because of damaged data rather than failed requests.
     pub fn is_misled(&self) -> bool {
         self.store().is_some() && self.health().breaker.is_misled
     }
@@ -165,12 +165,12 @@ impl Member {
         self.timing.write_limit + Duration::from_secs(bytes / self.timing.slowest_bytes_per_second.max(1))
     }
 
-    /// When an answer of `bytes` is late.
+    /// How long a read of `bytes` may take before it counts as late.
     pub fn late_after(&self, bytes: u64) -> Option<Duration> {
         self.health().speed.late_after(bytes, self.outstanding_bytes.load(Ordering::Relaxed))
     }
 
-    /// Sends a request to its store, for at most `limit`, and measures a read of `bytes` (`None`: a write).
+    /// Sends a request with timeout `limit`. If `bytes` is given, also measures the read speed.
     pub async fn ask<T, F: Future<Output = Result<T, StoreError>>>(
         &self,
         limit: Duration,
@@ -215,7 +215,7 @@ impl Member {
         result
     }
 
-    /// Its copy of `key`, within `limit`; not counted as a measurement of its speed.
+    /// Reads this replica's copy of `key` within `limit`, without measuring its speed.
     pub async fn get(&self, key: &Key, max_bytes: u64, limit: Duration) -> Result<Bytes, StoreError> {
         self.ask(limit, None, |store| async move { store.get_bounded(key, max_bytes).await }).await
     }
@@ -237,7 +237,7 @@ impl Member {
         self.ask(self.timing.list_limit, None, |store| async move { store.list(prefix).await }).await
     }
 
-    /// Notes that a write to it continues in the background.
+    /// Records that a write to this replica continues in the background.
     pub fn leave_behind(&self) {
         self.tails.fetch_add(1, Ordering::SeqCst);
         self.health().left_behind = Some(Instant::now());
@@ -250,14 +250,14 @@ impl Member {
         health.answered.is_none_or(|answered| answered < since).then(|| since.elapsed())
     }
 
-    /// Notes that it was given up because enough others had answered long before.
+    /// Records that a request was abandoned because enough other replicas had answered much earlier.
     pub fn was_late(&self) {
         let mut health = self.health();
         health.breaker.failed(self.epoch.elapsed());
         health.error = Some("it was too slow".into());
     }
 
-    /// Notes that its copy of `key` is damaged, or was damaged in transit.
+    /// Records that this replica's copy of `key` is damaged, or was damaged in transit.
     pub fn returned_damage(&self, key: &Key) {
         let times = self.damages.fetch_add(1, Ordering::Relaxed).saturating_add(1);
         let mut health = self.health();

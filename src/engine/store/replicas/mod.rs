@@ -7,28 +7,27 @@
 //! win). Any two quorums share a replica: every acknowledged object appears in a listing of R - Q + 1
 //! required replicas.
 //!
-//! Nearly all names are random and used once: their objects are written everywhere in parallel, and
-//! acknowledged once Q replicas have them. For the few that several hosts may want ([`Key::is_contested`])
-//! each required replica's own create-only write is its vote, cast for whichever body comes first and never
-//! changed afterwards. A body that a majority holds is *chosen*. Two bodies cannot both have a majority, so
-//! two writers, whatever subsets of the replicas they see, never both win. Where all votes are cast and none
-//! has a majority, the body with the most votes, and among equals that of the earliest replica, is chosen: a
-//! function of votes that no longer change, so everybody gets the same result. A writer that sees neither
-//! reports that the outcome is unknown. The first vote is cast in the configured order, so that racing
-//! writers meet at the first replica that both see; the second one there casts its remaining votes for the
-//! body that it found. A minority's body is replaced only after another one has been chosen, which then has
-//! an even larger majority.
+//! Nearly all keys are random and used once: their objects are written everywhere in parallel, and
+//! acknowledged once Q replicas have them. The few keys that several hosts may race for
+//! ([`Key::is_contested`]) are decided by vote. Each required replica votes, through its create-only write,
+//! for the first body to reach it, and never changes that vote. A body held by a majority is *chosen*. Only
+//! one body can have a majority, so two writers never both win, whichever replicas they see. If all votes are
+//! cast without a majority, the body with the most votes is chosen, and the earliest replica breaks a tie.
+//! Votes are final, so every host gets the same result. A writer that sees neither a majority nor all votes
+//! reports an unknown outcome. Votes are cast in the configured order, so racing writers meet at the first
+//! replica that both see; the later writer then proposes the body it found there to the remaining replicas. A
+//! losing body is replaced only after the winner is chosen, which can only increase the winner's lead.
 //!
-//! All hosts must name the same required replicas in the same order; the order is part of the protocol, and
-//! so is removing or adding a required one: all hosts must have the new configuration before `prune` runs.
+//! All hosts must list the same required replicas in the same order, because both are part of the protocol.
+//! After adding or removing a required replica, update every host's configuration before `prune` runs.
 //!
 //! # Degraded operation
 //! Reading goes on as long as one replica answers. But a listing from too few required replicas marks the set
 //! *incomplete*, and an incomplete set deletes nothing but sessions and keys: `prune` never works from
 //! incomplete information.
 //!
-//! A delete is acknowledged by Q; a replica that missed it may still show the object to other hosts until its
-//! queue has been worked off. This host no longer sees it.
+//! A delete is acknowledged by Q replicas. This host then no longer sees the object, but a replica that
+//! missed the delete may still show it to other hosts until its queue is drained.
 //!
 //! Deliberately left out: erasure coding, consensus beyond one decision per key, and clocks.
 
@@ -74,17 +73,17 @@ pub use crate::store::replicas::fill::{Filled, Filling, Vouching};
 pub use crate::store::replicas::member::{Member, is_answer};
 
 const NOTES_MAX: usize = 1000;
-/// Most keys remembered because a copy did not verify.
+/// Maximum keys tracked in `doubts`.
 const DOUBTS_MAX: usize = 65_536;
 
-/// A replica's configuration, with its store or the reason why that could not be opened.
+/// A replica's configuration, with its store or the reason the store could not be opened.
 #[derive(Debug)]
 pub struct Opened {
     pub spec: ReplicaSpec,
     pub store: Result<Arc<dyn Store>, String>,
 }
 
-/// Several stores as one. Clones share it.
+/// Several stores acting as one. Clones share state.
 #[derive(Clone, Debug)]
 pub struct ReplicatedStore(Arc<Set>);
 
@@ -97,7 +96,7 @@ pub struct Set {
     hedged: AtomicU64,
     /// Limits the pieces of large reads in progress.
     pieces: Semaphore,
-    /// How often a copy of each key did not verify.
+    /// Number of failed verifications per key.
     doubts: Mutex<HashMap<Key, usize>>,
     incomplete: AtomicBool,
     /// Snapshots on too few replicas, at the last count.
@@ -114,7 +113,7 @@ pub enum SetError {
 }
 
 impl ReplicatedStore {
-    /// A set of `replicas`, in order. What they miss is queued in `queues`, or in memory without a directory.
+    /// A set of `replicas`, in order. Missed writes are queued in the directory `queues`, or else in memory.
     pub fn new(replicas: Vec<Opened>, options: SetOptions, queues: Option<&Path>) -> Result<Self, SetError> {
         let specs: Vec<ReplicaSpec> = replicas.iter().map(|one| one.spec.clone()).collect();
         if let Some(why) = spec::fault(&specs, options.write_quorum) {
@@ -163,14 +162,14 @@ impl Set {
         majority(self.required().count())
     }
 
-    /// How many required replicas acknowledge a write.
+    /// How many required replicas must acknowledge a write.
     pub fn quorum(&self) -> usize {
         self.options.write_quorum.unwrap_or_else(|| self.majority())
     }
 
-    /// Whether an object that `holders` of the required replicas have belongs to the repository, and is not
-    /// left from a deletion that they missed: an acknowledged deletion leaves it on at most R - Q of them.
-    /// `empty` replicas were never filled, and do not count.
+    /// Whether an object held by `holders` required replicas is live, rather than left over from a missed
+    /// deletion. An acknowledged deletion leaves at most R - Q copies. The `empty` replicas were never
+    /// filled, so they do not count against the object.
     fn is_live(&self, holders: usize, empty: usize) -> bool {
         holders + empty + self.quorum() > self.required().count()
     }
@@ -180,7 +179,7 @@ impl Set {
         self.required().count() + 1 - self.quorum()
     }
 
-    /// Remarks since the last call.
+    /// Takes the messages recorded since the last call.
     pub fn take_notes(&self) -> Vec<String> {
         std::mem::take(&mut *self.notes.lock().unwrap_or_else(PoisonError::into_inner))
     }
@@ -220,7 +219,7 @@ impl Set {
         }
     }
 
-    /// Notes a copy of `key` that does not verify: the next read asks another replica, and only one.
+    /// Records that a copy of `key` failed verification. The next read uses a single, different replica.
     pub fn doubt(&self, key: &Key) {
         let mut doubts = self.doubts.lock().unwrap_or_else(PoisonError::into_inner);
         if doubts.len() >= DOUBTS_MAX {
@@ -238,12 +237,12 @@ impl Set {
         match self.members[0].store() {
             Some(store) => store.location(),
             None if url.contains("://") => url.clone(),
-            // Spelled as by a directory store, so that what is remembered about the location is found.
+            // Match the directory store's spelling, so that state saved for this location is still found.
             None => std::path::absolute(url).map_or(url.clone(), |path| path.to_string_lossy().into_owned()),
         }
     }
 
-    /// The error for a write that only `have` required replicas took; `why` has the others' errors.
+    /// The error for a write that only `have` required replicas accepted; `why` has the others' errors.
     fn not_enough(&self, key: &Key, action: &'static str, have: usize, mut why: Vec<String>) -> StoreError {
         let is_named =
             |member: &Arc<Member>| why.iter().any(|one| one.starts_with(&format!("{}: ", member.spec.name)));

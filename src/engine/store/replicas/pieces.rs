@@ -1,9 +1,9 @@
 //! One large read from several replicas at once.
 //!
-//! A whole pack arrives only as fast as one replica sends it. Before anything is measured, packs are spread
-//! evenly, and the slowest replica then delays the end. So large ranges are read in pieces, each from the
-//! replica that is expected to deliver it first. The whole set has a limited number of pieces in progress, so
-//! most are assigned when speeds are known, and each replica delivers bytes in proportion to its speed.
+//! A whole pack arrives only as fast as one replica sends it. Until speeds are measured, packs are spread
+//! evenly, so the slowest replica holds up the run. Large ranges are therefore read in pieces, each from the
+//! replica expected to deliver it first. The number of pieces in flight is limited, so most are assigned
+//! after speeds are known, and each replica's share is proportional to its speed.
 
 use std::ops::Range;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::store::replicas::breaker::State;
 
 /// The size of a piece: large enough that an additional request hardly matters.
 pub const PIECE_BYTES: u64 = 4 << 20;
-/// Pieces in progress, for each replica of the set.
+/// Maximum pieces in flight, per replica in the set.
 pub const PIECES_PER_REPLICA: usize = 4;
 
 impl Set {
@@ -33,7 +33,7 @@ impl Set {
         is_large && usable.count() > 1
     }
 
-    /// Exactly the bytes of `range`, piece by piece. The first failure ends it.
+    /// Reads exactly `range` in pieces, stopping at the first failure.
     pub(super) async fn get_in_pieces(
         self: &Arc<Self>,
         key: &Key,
@@ -49,12 +49,12 @@ impl Set {
                 (start, set.get_piece(&key, piece).await)
             });
         }
-        // No longer than a pack, which fits.
+        // The range is no longer than a pack, so it fits in a `usize`.
         let length = (range.end - range.start) as usize;
         let mut whole = recycle::take(length);
         whole.resize(length, 0);
         while let Some(piece) = pieces.join_next().await {
-            // Tasks are cancelled only with the whole set; a panic is a bug of this program.
+            // Tasks are cancelled only with the whole set, so an error is a panic, which means a bug.
             let (start, bytes) = piece.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()));
             let (from, bytes) = ((start - range.start) as usize, bytes?);
             whole[from..from + bytes.len()].copy_from_slice(&bytes);

@@ -1,4 +1,4 @@
-//! The order in which replicas are asked: first the one expected to finish first, by measurements.
+//! Orders replicas for a read by expected completion time, based on their measured speed.
 
 use crate::store::random::mix;
 use crate::store::replicas::breaker::State;
@@ -13,7 +13,7 @@ pub struct Candidate {
     pub weight: u32,
     pub state: State,
     pub speed: Speed,
-    /// Bytes requested from it and not delivered yet.
+    /// Bytes requested from the replica but not yet delivered.
     pub outstanding_bytes: u64,
 }
 
@@ -38,7 +38,7 @@ pub fn order(candidates: &[Candidate], bytes: u64, turn: u64) -> Vec<usize> {
 fn rank(candidate: &Candidate) -> u8 {
     match candidate.state {
         State::Closed if candidate.weight > 0 => 0,
-        // A trial is worth one read, but does not come before replicas that work.
+        // A half-open replica is worth trying, but only after all healthy ones.
         State::Closed => 1,
         State::HalfOpen => 2,
         State::Open => 3,

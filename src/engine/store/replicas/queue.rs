@@ -1,10 +1,10 @@
 //! The writes that each replica has missed: one small journal per replica, in the state directory, fsynced.
 //!
-//! It has only keys, not bodies: a missing object is read again from a replica that has it. Before a write is
-//! acknowledged, a line is appended under a file lock and made durable, so a process killed at any moment
-//! leaves a queue that lists at least what is missing. It may list too much, which working it off reveals. A
-//! line that a crash has truncated has no end mark and is skipped. Writes that were never acknowledged may
-//! not be listed; comparing listings finds them.
+//! The journal holds keys, not bodies: a missing object is copied from a replica that has it. Before a write
+//! is acknowledged, a line is appended under a file lock and synced, so a process killed at any moment leaves
+//! a queue that lists everything missing. Surplus entries are detected when the queue is drained. A line
+//! truncated by a crash has no end mark and is skipped. Writes that were never acknowledged may not be
+//! listed; comparing listings finds them.
 
 use std::collections::BTreeMap;
 use std::fs::OpenOptions;
@@ -21,21 +21,21 @@ use crate::sys::file::{atomic_write, create_private_dir, read_bounded, sync_dir}
 use crate::sys::lock::{Lock, LockError, acquire_waiting};
 
 const JOURNAL_MAX_BYTES: u64 = 1 << 30;
-/// A journal is rewritten once it has this many lines more than twice its entries.
+/// A journal is compacted once it exceeds `2 * entries + SLACK_LINES` lines.
 const SLACK_LINES: usize = 4096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Task {
-    /// It lacks the object, or has another body than the others.
+    /// The replica lacks the object, or its copy differs from the others.
     Put,
-    /// It has an object that was deleted.
+    /// The replica still has an object that was deleted.
     Delete,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Entry {
     pub task: Task,
-    /// Seconds since 1970 when it was missed.
+    /// When the operation was missed, in Unix seconds.
     pub since: i64,
 }
 
@@ -49,13 +49,12 @@ impl Entry {
 /// The queue of one replica, shared by the processes of this machine.
 #[derive(Debug)]
 pub struct Queue {
-    /// `None`: it exists only in memory.
+    /// `None` for an in-memory queue.
     path: Option<PathBuf>,
     known: Mutex<BTreeMap<Key, Entry>>,
 }
 
 impl Queue {
-    /// A queue that ends with the process.
     pub fn in_memory() -> Self {
         Self { path: None, known: Mutex::default() }
     }
@@ -158,7 +157,7 @@ impl Queue {
     }
 }
 
-/// The entries that remain after a journal, and its number of lines.
+/// Replays a journal; returns the outstanding entries and the line count.
 fn parse(text: &[u8]) -> (BTreeMap<Key, Entry>, usize) {
     let mut entries = BTreeMap::new();
     let mut lines = 0;

@@ -23,7 +23,7 @@ use crate::store::{ObjectMeta, Store, StoreFuture};
 
 /// The assumed size of an object whose size is unknown.
 pub(super) const USUAL_BYTES: u64 = limits::PACK_TARGET_BYTES as u64;
-/// The share of reads sent to a second replica because the first is late: small, in case all are slow.
+/// Maximum share of reads hedged to a second replica. Kept small in case all replicas are slow.
 const HEDGED_PERCENT: u64 = 3;
 
 /// A request that can be sent to any replica.
@@ -34,7 +34,7 @@ struct Reading<T> {
     bytes: u64,
     request: Request<T>,
     attempts: JoinSet<(usize, Result<T, StoreError>)>,
-    /// The replicas to be asked next, last first.
+    /// The replicas still to ask, as a stack: the next is at the end.
     left: Vec<usize>,
     lacking: Vec<usize>,
     failure: Option<StoreError>,
@@ -42,14 +42,14 @@ struct Reading<T> {
     patience: Patience,
 }
 
-/// How late the replica that was asked last is.
+/// Whether the most recently asked replica is late.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Patience {
     /// Not late yet.
     Fresh,
-    /// Late, but there was no budget for asking another one as well.
+    /// Late, but the hedging budget did not allow asking another replica.
     Late,
-    /// Another one was asked as well.
+    /// Another replica was asked as well.
     Over,
 }
 
@@ -120,7 +120,7 @@ impl Set {
                 Some((wait, is_known)) => {
                     match tokio::time::timeout(wait, reading.attempts.join_next()).await {
                         Ok(joined) => joined,
-                        // If there was no measurement before, there may be one by now.
+                        // Without a measurement, just recompute the wait: there may be one by now.
                         Err(_) => {
                             if is_known {
                                 self.ask_another(&mut reading);
@@ -132,8 +132,8 @@ impl Set {
             };
             match joined {
                 Some(Ok((_, Ok(found)))) => {
-                    // A snapshot's record must not arrive before its packs. Replicas that missed it have had
-                    // it queued since it was written; `replica sync` copies others, packs first.
+                    // Do not queue snapshot records here: they must not arrive before their packs. A missed
+                    // write has already queued the record; otherwise `replica sync` copies it, packs first.
                     let is_record = key.as_str().starts_with("snapshots/");
                     for at in reading.lacking.into_iter().filter(|_| !is_record) {
                         self.missed(&self.members[at], key, Task::Put);
@@ -166,7 +166,7 @@ impl Set {
         }
     }
 
-    /// Asks another replica as well, if the budget allows it or the first has been given up.
+    /// Asks another replica as well, if the hedging budget allows or the first has timed out.
     fn ask_another<T: Send + 'static>(&self, reading: &mut Reading<T>) {
         if reading.patience == Patience::Fresh {
             if (self.hedged() + 1) * 100 > self.reads.load(Ordering::Relaxed) * HEDGED_PERCENT {
@@ -179,13 +179,14 @@ impl Set {
         self.start(reading);
     }
 
-    /// When a replica is late. An unmeasured one should be no slower than the slowest: it may have stalled.
+    /// Time until a replica is late. An unmeasured replica may have stalled, so it gets the slowest one's
+    /// time.
     pub(super) fn late_after(&self, at: usize, bytes: u64) -> Option<Duration> {
         let of = |member: &Arc<Member>| member.late_after(bytes);
         of(&self.members[at]).or_else(|| self.members.iter().filter_map(of).max())
     }
 
-    /// Every replica that can be asked, except where the object is only waiting to be deleted; best last.
+    /// The replicas to ask, best last, skipping those where the object is queued for deletion.
     fn order(&self, key: &Key, bytes: u64) -> Vec<usize> {
         let candidates: Vec<_> = self.members.iter().map(|member| member.candidate()).collect();
         let turn = self.reads.fetch_add(1, Ordering::Relaxed);
@@ -203,7 +204,7 @@ impl Set {
         let usable = order.iter().take_while(is_usable).count();
         let doubts = self.doubts(key);
         if doubts > 0 && usable > 1 {
-            // In the configured order, regardless of speed.
+            // After a failed verification, rotate through the configured order, regardless of speed.
             order[..usable].sort_unstable();
             order[..usable].rotate_left(doubts % usable);
         }
@@ -237,7 +238,7 @@ impl Set {
             }
             // A truncated or overlong copy: another one may be intact.
             StoreError::ShortRead { .. } | StoreError::TooLarge { .. } => reading.failure = Some(error),
-            // Another replica may have it warm.
+            // Another replica may have a warm copy.
             StoreError::Cold { .. } => {
                 member.note_warmth(&reading.key, false);
                 reading.failure = Some(error);

@@ -1,4 +1,4 @@
-//! Deletes at all replicas, acknowledged by the quorum. Deletions that a replica misses are queued.
+//! Deletes from all replicas, acknowledged by the quorum. Deletions that a replica misses are queued.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -36,7 +36,7 @@ impl Set {
                 failed.push((at, member.left_out()));
             }
         }
-        // A revoked key slot can still be opened on every replica that has it.
+        // Wait longer for key slots: a revoked slot can still be opened on any replica that keeps it.
         let is_slot = key.as_str().starts_with("keys/");
         let grace = if is_slot { self.options.timing.read_limit } else { GRACE };
         gather(deletes, grace, |at, result| {
@@ -55,7 +55,7 @@ impl Set {
             self.members[at].was_late();
             failed.push((at, self.members[at].left_out()));
         }
-        // What nothing depends on need not be asked for again: an ended session would hold up `prune`.
+        // Queue session deletes even without a quorum: an ended session would only hold up `prune`.
         let is_final = key.as_str().starts_with("sessions/");
         if removed >= self.quorum() || is_final {
             failed.iter().for_each(|(at, _)| self.missed(&self.members[*at], key, Task::Delete));

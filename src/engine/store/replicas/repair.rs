@@ -1,7 +1,7 @@
-//! Individual copies: reads each, and replaces bad ones with one that is known to be good.
+//! Reads individual copies, and replaces bad ones with a copy known to be good.
 //!
-//! Whether a copy is good is not known here: the floors above check ages, ids and signatures. They request
-//! the copies one by one, and say which one is good.
+//! This module cannot verify a copy: the floors above check encryption, ids and signatures. They request the
+//! copies one by one and report which is good.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -27,7 +27,7 @@ const LARGE_BYTES: u64 = 64 << 20;
 const GRACE: Duration = Duration::from_millis(500);
 
 impl Set {
-    /// The copy of `key` on the replica number `at`; `None` if that does not answer.
+    /// The copy of `key` on replica `at`; an error if that replica is unavailable.
     pub async fn copy(&self, at: usize, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
         let member = &self.members[at];
         if member.queue.hides(key) {
@@ -52,7 +52,7 @@ impl Set {
         let mut work = JoinSet::new();
         for at in 0..self.members.len() {
             let (set, key) = (Arc::clone(self), key.clone());
-            // With `is_enough`, open breakers are asked too, briefly: one may have the only good copy.
+            // With `is_enough`, briefly try replicas with open breakers too: one may have the only good copy.
             let haste = is_enough.as_ref().map(|_| self.members[at].hasty_read_limit(bytes, late(at)));
             work.spawn(async move {
                 let copy = match haste {
@@ -75,16 +75,16 @@ impl Set {
         found
     }
 
-    /// Notes that a copy could not be read because its replica does not answer, while other copies are bad.
-    /// It is checked when the replica's queue is worked off.
+    /// Records that a copy could not be checked during a repair because its replica did not answer. The copy
+    /// is checked when the replica's queue is drained.
     pub fn not_looked_at(&self, at: usize, key: &Key) {
         self.missed(&self.members[at], key, Task::Put);
         let name = &self.members[at].spec.name;
         self.note(format!("the copy of {key} in replica {name} could not be read: queued for repair"));
     }
 
-    /// Replaces what the replica number `at` has under `key` with `good`, which the caller has verified;
-    /// returns whether that was necessary. If it fails, it is queued.
+    /// Replaces the copy of `key` on replica `at` with `good`, which the caller has verified. Returns whether
+    /// a write was needed. A failed repair is queued.
     pub async fn replace(&self, at: usize, key: &Key, good: Bytes) -> Result<bool, StoreError> {
         let member = &self.members[at];
         let result = replace_at(member, key, good).await;

@@ -10,10 +10,10 @@ pub const WEIGHT_MAX: u32 = 1000;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Role {
-    /// It votes: a write succeeds once enough of these hold it.
+    /// Counts towards the write quorum.
     #[default]
     Required,
-    /// It gets every object and serves reads, but nothing waits for it or depends on it.
+    /// Receives every object and serves reads, but nothing waits for it or depends on it.
     Mirror,
 }
 
@@ -32,13 +32,13 @@ impl Role {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicaSpec {
-    /// Its name, unique in the repository.
+    /// Unique within the repository.
     pub name: String,
     pub url: String,
     /// Replicas that fail together share a zone: a site, a provider, a disk shelf. Configured, never guessed.
     pub zone: Option<String>,
     pub role: Role,
-    /// Its share of the reads; with 0 it is read only if no other replica answers.
+    /// The replica's share of reads. With 0, it is read only if no other replica answers.
     pub weight: u32,
 }
 
@@ -55,8 +55,8 @@ pub struct Timing {
     pub write_limit: Duration,
     /// The slowest transfer that is tolerated, in bytes per second.
     pub slowest_bytes_per_second: u64,
-    /// How long the first byte of a read may take before anything has been measured. Measured limits are
-    /// never below a tenth of it.
+    /// Timeout for a read's first byte until speeds are measured. Adaptive timeouts never fall below a tenth
+    /// of this.
     pub read_limit: Duration,
     pub list_limit: Duration,
 }
@@ -99,7 +99,7 @@ pub fn fault(specs: &[ReplicaSpec], write_quorum: Option<usize>) -> Option<Strin
     quorum_fault(required, write_quorum)
 }
 
-/// A clash between the names or places of replicas, if there is one.
+/// Describes the first invalid or duplicate name, duplicate URL or excessive weight, if any.
 pub fn clash(specs: &[ReplicaSpec]) -> Option<String> {
     let (mut names, mut urls) = (BTreeSet::new(), BTreeSet::new());
     for spec in specs {
@@ -120,7 +120,7 @@ pub fn clash(specs: &[ReplicaSpec]) -> Option<String> {
     None
 }
 
-/// Why a quorum is invalid, if it is: below a majority, two hosts that see different replicas could both win.
+/// Why a quorum is invalid, if it is. Below a majority, hosts seeing different replicas could both win.
 pub fn quorum_fault(required: usize, write_quorum: Option<usize>) -> Option<String> {
     let (least, quorum) = (majority(required), write_quorum?);
     let wrong = quorum < least || quorum > required;

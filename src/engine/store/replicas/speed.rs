@@ -1,7 +1,8 @@
 //! How fast a replica answers: moving averages of its latency and its throughput.
 //!
-//! Pure: measurements are passed in. Latency is followed the way TCP follows round trips (RFC 6298: an
-//! average with weight 1/8 and its mean deviation with 1/4), throughput with weight 1/4.
+//! Latency is tracked the way TCP tracks round trips (RFC 6298: a moving average with weight 1/8, and its
+//! mean deviation with 1/4). Throughput uses weight 1/4. The module is pure: callers pass in the
+//! measurements.
 
 use std::time::Duration;
 
@@ -36,13 +37,13 @@ impl Speed {
         }
     }
 
-    /// The seconds that `bytes` are expected to take after `outstanding_bytes` of earlier requests.
+    /// Expected seconds to read `bytes` when `outstanding_bytes` are queued ahead.
     pub fn expected_seconds(&self, bytes: u64, outstanding_bytes: u64) -> f64 {
         let rate = self.bytes_per_second.unwrap_or(HOPED_BYTES_PER_SECOND);
         self.latency_seconds.unwrap_or(0.0) + bytes.saturating_add(outstanding_bytes) as f64 / rate
     }
 
-    /// When an answer of `bytes` is late enough to ask another replica as well; `None` without measurements.
+    /// How long to wait for `bytes` before also asking another replica; `None` without measurements.
     pub fn late_after(&self, bytes: u64, outstanding_bytes: u64) -> Option<Duration> {
         self.latency_seconds?;
         let seconds = 2.0 * self.expected_seconds(bytes, outstanding_bytes) + 4.0 * self.deviation_seconds;

@@ -18,12 +18,12 @@ pub struct ReplicaState {
     pub weight: u32,
     /// `ok`, `behind` (it works, but something is queued for it), or `down`.
     pub state: &'static str,
-    /// Whether it can be read, and is not merely avoided because it returned damaged data.
+    /// Whether the replica can be read. True even if it is avoided for returning damaged data.
     #[serde(skip)]
     pub is_reachable: bool,
     pub missed_objects: u64,
     pub queued_objects: u64,
-    /// Seconds since the oldest of them was missed.
+    /// Age of the oldest queue entry, in seconds.
     pub lag_seconds: u64,
     pub repaired_objects: u64,
     pub error: Option<String>,
@@ -31,10 +31,10 @@ pub struct ReplicaState {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct SetState {
-    /// `ok`, or `degraded` if any replica is not.
+    /// `degraded` if any replica is not `ok` or a snapshot is on too few replicas; otherwise `ok`.
     pub state: &'static str,
     pub write_quorum: usize,
-    /// Snapshots on fewer replicas than a write needs, according to the last listing.
+    /// Snapshots on fewer replicas than the write quorum, according to the last listing.
     pub thin_snapshots: u64,
     /// Reads that were also sent to a second replica because the first was late.
     pub hedged_reads: u64,

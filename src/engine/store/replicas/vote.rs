@@ -20,12 +20,12 @@ use crate::store::replicas::spec::majority;
 
 /// The largest body under a contested key.
 const BODY_MAX_BYTES: u64 = limits::SNAPSHOT_MAX_BYTES;
-/// Its usual size, for time limits.
+/// Typical size of a contested body, for calculating time limits.
 const BODY_USUAL_BYTES: u64 = 64 << 10;
 /// How long each replica may take in the first round.
 const IMPATIENT: Duration = Duration::from_secs(5);
 
-/// The body that `votes`, in the replicas' order, have chosen; `None` while a missing vote may decide.
+/// The winning body among `votes` (in replica order); `None` while a missing vote could change it.
 fn chosen<B: PartialEq>(votes: &[Option<B>]) -> Option<&B> {
     let mut best: Option<(usize, &B)> = None;
     for body in votes.iter().flatten() {
@@ -39,16 +39,16 @@ fn chosen<B: PartialEq>(votes: &[Option<B>]) -> Option<&B> {
 }
 
 impl Set {
-    /// Creates `key` if nothing else is or can be chosen for it.
+    /// Creates `key` if `body` wins the vote.
     ///
-    /// Votes are cast one after the other, in the configured order, so that racing writers meet at the first
-    /// replica that both see. The second one there casts its remaining votes for the body that it found.
+    /// Votes are cast sequentially, in the configured order, so racing writers meet at the first replica that
+    /// both see. The later writer then proposes the body it found there to the remaining replicas.
     pub(super) async fn create_by_vote(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
         self.await_quorum().await;
         let voters: Vec<&Arc<Member>> = self.required().collect();
         let mut votes: Vec<Option<Bytes>> = vec![None; voters.len()];
         let (mut proposal, mut new, mut why) = (body.clone(), 0, Vec::new());
-        // If the others do not decide, replicas that were asked with a short limit get the full time.
+        // The first round uses a short timeout. If it is inconclusive, retry with the full timeout.
         for haste in [Some(IMPATIENT), None] {
             why.clear();
             for (at, voter) in voters.iter().enumerate() {
@@ -93,7 +93,7 @@ impl Set {
         }
     }
 
-    /// The chosen body of a contested key, or any if too few answer: good for reading, not to rely on.
+    /// The chosen body of a contested key. If too few replicas answer, returns any copy, which may have lost.
     pub(super) async fn get_chosen(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
         let voters: Vec<&Arc<Member>> = self.required().collect();
         let mut votes: Vec<Option<Bytes>> = vec![None; voters.len()];
@@ -168,7 +168,7 @@ async fn cast(
     let create = |store: Arc<dyn crate::store::Store>| async move { store.create(key, body.clone()).await };
     match member.ask(limit, None, create).await {
         Ok(()) => Ok(None),
-        // It may have been deleted in the meantime.
+        // The existing object may be deleted before we can read it.
         Err(error @ StoreError::AlreadyExists { .. }) => {
             read_vote(member, key, BODY_MAX_BYTES).await?.map(Some).ok_or(error)
         }
@@ -176,7 +176,7 @@ async fn cast(
     }
 }
 
-/// The copy of `key` on `member`; `None` if it is only waiting to be deleted there.
+/// The copy of `key` on `member`; `None` if it is missing or queued for deletion.
 async fn read_vote(member: &Member, key: &Key, max_bytes: u64) -> Result<Option<Bytes>, StoreError> {
     if member.queue.hides(key) {
         return Ok(None);

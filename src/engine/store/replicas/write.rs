@@ -1,11 +1,11 @@
 //! Writes to all replicas at once, acknowledged by the quorum.
 //!
-//! Once the quorum has the object, the others get a little longer, in proportion to how long the quorum took.
-//! A slower write continues in the background: that the replica misses the object is first recorded durably
-//! in its queue, and removed if the object arrives after all.
+//! Once the quorum has the object, the other replicas get a grace period proportional to how long the quorum
+//! took. A slower write is recorded durably as missed in its replica's queue, and continues in the
+//! background. If it succeeds, the queue entry is removed.
 //!
-//! A decision that fails is taken back where it has arrived: it would take effect once the other replicas are
-//! back. Other objects do nothing by themselves, and may stay where they are.
+//! A decision record that misses the quorum is rolled back, or it would take effect once the other replicas
+//! return. Other objects have no effect on their own, and can stay.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -21,7 +21,7 @@ use crate::store::replicas::Set;
 use crate::store::replicas::member::{Member, is_answer};
 use crate::store::replicas::queue::Task;
 
-/// Writes to one replica that may continue in the background; it gets no more until one of them ends.
+/// Maximum background writes per replica. At the limit, new writes skip that replica.
 const TAILS_MAX: usize = 4;
 const LEAST_GRACE: Duration = Duration::from_millis(50);
 
@@ -30,14 +30,14 @@ enum Put {
     New,
     Exists,
     Failed,
-    /// It failed without an answer, and may have arrived all the same.
+    /// The write failed without a clear answer, so the object may still have arrived.
     Unclear,
 }
 
 struct Puts {
-    /// The result of each; `None` while it is in progress.
+    /// Each replica's result; `None` while its write is in progress.
     ended: Vec<Option<Put>>,
-    /// For each write in progress, true if it was queued as missed; its success removes it from the queue.
+    /// Whether each unfinished write was queued as missed. Success removes the queue entry.
     queued: Vec<Arc<AtomicBool>>,
     why: Vec<String>,
 }
@@ -66,7 +66,7 @@ impl Set {
                 let member = &set.members[at];
                 let is_hidden = member.queue.hides(&key);
                 if is_hidden {
-                    // If that fails, writing says so.
+                    // If the delete fails, the write below reports the problem.
                     let _ = member.delete(&key).await;
                 }
                 let result = member.write(&key, body, replaces).await;
@@ -95,7 +95,7 @@ impl Set {
         self.conclude(key, puts, replaces).await
     }
 
-    /// Deletes `key` from the replicas that have it, or may have it, or queues that.
+    /// Deletes `key` from every replica that may have received it. Failed deletes are queued.
     async fn take_back(&self, key: &Key, ended: &[Option<Put>]) {
         for (member, put) in self.members.iter().zip(ended) {
             let has_it = matches!(put, Some(Put::New | Put::Unclear));
@@ -158,7 +158,7 @@ impl Set {
             puts.queued[at].store(true, Ordering::SeqCst);
             puts.why.push(format!("{}: it is slow", member.spec.name));
         }
-        // A write that ended while the queue was written may not have seen its entry.
+        // A write that finished while it was being queued may not have cleared its entry.
         while let Ok((at, result)) = answers.try_recv() {
             if puts.ended[at].is_none() {
                 let outcome = self.outcome(at, result, &mut puts.why);
@@ -168,7 +168,7 @@ impl Set {
         }
     }
 
-    /// Removes a write that has ended in the background from the queue if it `has_arrived`.
+    /// Finishes a background write, and removes its queue entry if the object `has_arrived`.
     fn end_tail(&self, at: usize, is_queued: &AtomicBool, key: &Key, has_arrived: bool) {
         if is_queued.swap(false, Ordering::SeqCst) {
             self.members[at].tails.fetch_sub(1, Ordering::SeqCst);
@@ -182,7 +182,7 @@ impl Set {
         let ended = &puts.ended;
         let (new, there) = (self.count(ended, &[Put::New]), self.count(ended, &[Put::New, Put::Exists]));
         if new >= self.quorum() {
-            // An existing object of that name may have another body: it is replaced from the queue.
+            // An existing object may have a different body, so queue it for replacement too.
             let has_missed =
                 |put: &Option<Put>| matches!(put, Some(Put::Failed | Put::Unclear | Put::Exists));
             for (member, _) in self.members.iter().zip(ended).filter(|(_, put)| has_missed(put)) {
@@ -191,7 +191,7 @@ impl Set {
             return Ok(());
         }
         if there >= self.quorum() {
-            // The name is taken. Copies written to replicas that lacked it must not differ from the others.
+            // The key is taken. Remove the copies just written, which may differ from the existing object.
             for (member, _) in self.members.iter().zip(ended).filter(|(_, put)| **put == Some(Put::New)) {
                 // If that fails, the queue replaces the object later.
                 let _ = member.delete(key).await;
@@ -199,14 +199,14 @@ impl Set {
             }
             return Err(StoreError::AlreadyExists { location: self.location(), key: key.to_string() });
         }
-        // One that was only to be written anew has been in force before, and stays so.
+        // Only roll back a new decision. One being rewritten was already in force and must stay.
         if !replaces && key.as_str().starts_with("decisions/") {
             self.take_back(key, ended).await;
         }
         Err(self.not_enough(key, "write", new, puts.why))
     }
 
-    /// Waits for the background, at most `limit`, or half of it for replicas that have been silent since.
+    /// Waits up to `limit` for background writes, but not for replicas silent for half that time.
     pub async fn settle(&self, limit: Duration) {
         let deadline = Instant::now() + limit;
         let may_end = |member: &Arc<Member>| {

@@ -1,7 +1,7 @@
 //! Limits the size of responses.
 //!
-//! The SDK reads responses completely before it parses them, except for objects, and errors too: a server
-//! that never stops sending would fill the memory. Objects have limits of their own (see `watch`).
+//! The SDK buffers every response except object bodies before parsing it, including errors, so a server that
+//! never stops sending would exhaust memory. Object bodies have their own limits (see `watch`).
 
 use aws_sdk_s3::config::interceptors::{
     BeforeDeserializationInterceptorContextMut, BeforeTransmitInterceptorContextRef,
@@ -12,7 +12,7 @@ use aws_sdk_s3::primitives::SdkBody;
 use aws_smithy_types::config_bag::{Storable, StoreReplace};
 use http_body_util::Limited;
 
-/// The largest response that is no object: a page lists a thousand keys of a kilobyte, and as much again.
+/// Maximum size of a non-object response. A listing page has 1,000 keys of 1 KiB, plus as much metadata.
 pub const ANSWER_MAX_BYTES: u64 = 16 << 20;
 
 #[derive(Debug)]

@@ -16,17 +16,17 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::s3::S3Store;
 
-/// Objects listed in a class that can be read at once; any other is in doubt, because it may not exist.
+/// Objects listed in an immediately readable class. Any other object may be cold or missing.
 #[derive(Debug, Default)]
 pub(super) struct Classes(Mutex<HashSet<Key>>);
 
 impl Classes {
     fn warm(&self) -> MutexGuard<'_, HashSet<Key>> {
-        // The set stays valid even if a thread died while holding it.
+        // The set stays valid even if a thread panicked while holding the lock.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records from a listing of `prefix` which of its objects are surely warm.
+    /// Records which objects a listing of `prefix` showed to be warm.
     pub(super) fn listed(&self, prefix: &str, warm: HashSet<Key>) {
         let mut known = self.warm();
         known.retain(|key| !key.as_str().starts_with(prefix));
@@ -56,7 +56,7 @@ fn warmth_of(head: &HeadObjectOutput) -> Warmth {
     match head.restore() {
         None => Warmth::Cold(class),
         Some(text) if text.contains("ongoing-request=\"true\"") => Warmth::Warming(class),
-        // A copy exists. S3 no longer reports one that has expired.
+        // A readable copy exists: S3 stops reporting a copy once it has expired.
         Some(_) => Warmth::Warm,
     }
 }

@@ -34,7 +34,7 @@ use crate::sys::file::read_bounded;
 const BUNDLE_MAX_BYTES: u64 = 4 << 20;
 /// The region for signing requests if a self-hosted server names none.
 const REGION_DEFAULT: &str = "us-east-1";
-/// How long an idle connection is kept: shorter than servers do, so that it is never found closed.
+/// Idle connection timeout. Shorter than the servers' own, to avoid reusing a closed connection.
 const IDLE_MAX: Duration = Duration::from_secs(20);
 
 /// A client for `options`. Sends no request to the store, but may request credentials if the caller has none.
@@ -60,7 +60,7 @@ pub async fn connect(
     Ok(Client::from_conf(config.build()))
 }
 
-/// The access key for the bucket and its region, as a credentials file; `None` if there is no lasting key.
+/// The bucket's access key and region in credentials-file format; `None` without a long-term key.
 pub async fn lasting_key(options: &S3Options, location: &str) -> Result<Option<SecretText>, StoreError> {
     let shared = environment(options, location, None).await?;
     let Some(provider) = shared.credentials_provider() else { return Ok(None) };
@@ -84,7 +84,7 @@ async fn environment(
     let mut loader = aws_config::defaults(BehaviorVersion::latest()).http_client(http.clone());
     match (credentials, &options.profile) {
         (Some(credentials), _) => loader = loader.credentials_provider(credentials),
-        // The chain would try the environment first, and so ignore the profile named for this bucket.
+        // The default chain would try the environment first, ignoring the profile named for this bucket.
         (None, Some(profile)) => {
             let around = ProviderConfig::without_region().with_http_client(http);
             let named = ProfileFileCredentialsProvider::builder()
@@ -108,7 +108,7 @@ async fn region(options: &S3Options, location: &str) -> Result<Region, StoreErro
     }
     let chain =
         RegionProviderChain::first_try(EnvironmentVariableRegionProvider::new()).or_else(profile.build());
-    // Only AWS tells its machines their region; asking elsewhere takes seconds.
+    // Only AWS provides the region through instance metadata; elsewhere the query wastes seconds.
     let found = match &options.endpoint {
         Some(_) => chain.or_else(Region::from_static(REGION_DEFAULT)).region().await,
         None => chain.or_default_provider().region().await,
@@ -119,7 +119,7 @@ async fn region(options: &S3Options, location: &str) -> Result<Region, StoreErro
     })
 }
 
-/// Whether `endpoint` is on this machine, which no proxy reaches.
+/// Whether `endpoint` is on this machine, and so unreachable through a proxy.
 fn is_loopback(endpoint: &str) -> bool {
     let host = endpoint.split_once("://").map_or(endpoint, |(_, host)| host);
     ["127.", "localhost", "[::1]"].iter().any(|local| host.starts_with(local))
@@ -139,7 +139,7 @@ fn http_client(options: &S3Options, location: &str) -> Result<SharedHttpClient, 
     let tls = TlsContext::builder().with_trust_store(trusted).build();
     let tls = tls.map_err(|error| unsupported(format!("TLS cannot be set up: {error}")))?;
     let is_local = options.endpoint.as_deref().is_some_and(is_loopback);
-    // As for credentials, the SDK reads the usual AWS variables.
+    // The SDK reads the proxy settings from the environment itself, as it does credentials.
     let proxy =
         if options.uses_proxy && !is_local { ProxyConfig::from_env() } else { ProxyConfig::disabled() };
     Ok(Builder::new().pool_idle_timeout(IDLE_MAX).build_with_connector_fn(move |settings, components| {

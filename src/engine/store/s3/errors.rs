@@ -1,7 +1,7 @@
-//! Translates a server's response, or silence, to an error of the store that may be transient.
+//! Converts error responses and connection failures to store errors, transient or permanent.
 //!
-//! S3-compatible servers agree on the status more than on the code, and on the code more than on the text: a
-//! known code decides, otherwise the status, and never the text.
+//! S3-compatible servers are most consistent in HTTP status, less so in error codes, and least in message
+//! text. Errors are classified by code if it is known, otherwise by status, and never by text.
 
 use std::error::Error;
 use std::io;
@@ -33,7 +33,7 @@ struct Answer {
     retry_after: Option<Duration>,
 }
 
-/// Codes that ask to slow down, of AWS and similar servers.
+/// Throttling codes used by AWS and compatible servers.
 const THROTTLING: &str = "SlowDown SlowDownRead SlowDownWrite Throttling ThrottlingException \
     ThrottledException RequestThrottled RequestThrottledException RequestLimitExceeded \
     BandwidthLimitExceeded TooManyRequests TooManyRequestsException LimitExceededException \
@@ -49,7 +49,7 @@ const TRANSIENT: &str = "InternalError InternalFailure ServiceUnavailable Servic
     InvalidDigest XAmzContentChecksumMismatch XAmzContentSHA256Mismatch XMinioServerNotInitialized \
     XMinioReadQuorum XMinioWriteQuorum";
 
-/// The store's error for a failed operation of the SDK.
+/// Converts an SDK error to a store error.
 pub fn of_sdk<E>(asked: Asked<'_>, error: &SdkError<E, HttpResponse>) -> StoreError
 where
     E: ProvideErrorMetadata + Error + 'static,
@@ -65,7 +65,7 @@ where
     };
     if (200..300).contains(&answer.status) {
         let text = chain(error);
-        // Small servers ignore the query for versions, and list objects instead. Repeating it would not help.
+        // Minimal servers ignore the versions query and list objects instead. Retrying would not help.
         if text.contains("expected ListVersionsResult") && text.contains("ListBucketResult") {
             let why = "the server keeps no versions: it lists plain objects instead".to_owned();
             return StoreError::Unsupported { location: asked.location.to_owned(), why };
@@ -92,7 +92,7 @@ fn of_answer(asked: Asked<'_>, answer: Answer) -> StoreError {
         ("InvalidObjectState", _) => StoreError::Cold { location, key, class: "an archive class".into() },
         _ if is(FULL) || answer.status == 507 => StoreError::Full { location, key },
         _ if is(TRANSIENT) => service(asked, answer, true),
-        // S3 names what is missing, and a listing misses nothing but the bucket.
+        // On real S3, a listing returns 404 only for a missing bucket, and then with an error code.
         ("", 404) if asked.action == "list" => no_s3_server(&location),
         ("NoSuchKey" | "NotFound", _) | ("", 404) => StoreError::NotFound { location, key },
         ("AuthorizationHeaderMalformed" | "IllegalLocationConstraintException" | "IncorrectEndpoint", _)
@@ -132,7 +132,7 @@ fn service(asked: Asked<'_>, answer: Answer, is_transient: bool) -> StoreError {
     }
 }
 
-/// The problem with the credentials and its solution, if that is the cause.
+/// Describes the problem and its fix, if the credentials caused the error.
 fn credentials_fault(answer: &Answer) -> Option<String> {
     let (what, todo) = match answer.code.as_str() {
         "InvalidAccessKeyId" => ("does not know the access key", "check AWS_ACCESS_KEY_ID or the profile"),
@@ -169,7 +169,7 @@ fn wrong_region(asked: Asked<'_>, answer: &Answer) -> StoreError {
     StoreError::Unsupported { location: asked.location.to_owned(), why }
 }
 
-/// The store's error if there was no response.
+/// The store error for a request that got no response.
 fn of_silence<E>(asked: Asked<'_>, error: &SdkError<E, HttpResponse>) -> StoreError
 where
     E: Error + 'static,
@@ -223,7 +223,7 @@ fn kind_of_connection(error: &(dyn Error + 'static)) -> io::ErrorKind {
         source = error.source();
     }
     match found {
-        // An unknown name will still be unknown in a minute, unless the resolver is down.
+        // A failed DNS lookup is worth retrying only if the resolver itself is down.
         _ if text.contains("Temporary failure in name resolution") => io::ErrorKind::TimedOut,
         _ if text.contains("failed to lookup address") || text.contains("dns error") => {
             io::ErrorKind::NotFound
@@ -233,7 +233,7 @@ fn kind_of_connection(error: &(dyn Error + 'static)) -> io::ErrorKind {
     }
 }
 
-/// The advice if the chain of credentials found none.
+/// Advice for the user if the credential provider chain found nothing.
 fn missing_credentials(error: &(dyn Error + 'static)) -> Option<String> {
     let mut source = Some(error);
     while let Some(error) = source {
@@ -252,7 +252,7 @@ fn missing_credentials(error: &(dyn Error + 'static)) -> Option<String> {
     None
 }
 
-/// Why a source of credentials returned none, and what to do about it.
+/// Explains why a credential provider failed, and what to do about it.
 fn no_credentials_had(why: &str) -> String {
     let lower = why.to_ascii_lowercase();
     let todo = match () {
@@ -266,7 +266,7 @@ fn no_credentials_had(why: &str) -> String {
     format!("cannot get credentials: {}; {todo}", shortened(why))
 }
 
-/// The store's error for a body that was not transferred.
+/// The store error for a failed body transfer.
 pub fn of_broken(asked: Asked<'_>, broken: Broken, max_bytes: u64) -> StoreError {
     match broken {
         Broken::TooLarge(size) => StoreError::TooLarge {
@@ -287,7 +287,7 @@ pub fn of_broken(asked: Asked<'_>, broken: Broken, max_bytes: u64) -> StoreError
     }
 }
 
-/// An error of the network.
+/// A transient network error.
 fn transient(asked: Asked<'_>, code: &str, message: &str) -> StoreError {
     let answer = Answer { code: code.into(), message: shortened(message), ..Answer::default() };
     service(asked, answer, true)

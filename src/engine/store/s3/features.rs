@@ -13,11 +13,11 @@ use crate::store::vault::{LockMode, LockPolicy, Retention, Vault as _, VersionId
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Extra {
-    /// The server has it, and it is enabled.
+    /// The feature is supported and enabled.
     Yes,
-    /// It is disabled, or the server lacks it.
+    /// The feature is disabled or unsupported.
     No,
-    /// These credentials may not ask, or the server did not answer.
+    /// The credentials lack permission to check, or the server did not answer.
     Unknown,
 }
 
@@ -41,9 +41,9 @@ pub struct RetentionTrial {
     pub honoured: Extra,
     /// How the lock failed, or why it could not be tested.
     pub fault: Option<String>,
-    /// Whether these credentials, and so a thief of them, can delete objects locked in governance mode.
+    /// Whether anyone holding these credentials can delete objects locked in governance mode.
     pub can_bypass: bool,
-    /// The version that remains until its lock ends, if it could not be removed earlier.
+    /// The test object, if it could not be removed and remains until its lock expires.
     pub left: Option<Key>,
 }
 
@@ -119,7 +119,7 @@ impl S3Store {
         }
     }
 
-    /// Sends a body with the checksum of another one.
+    /// Tests whether the server rejects a body with a deliberately wrong checksum.
     async fn checks_checksums(&self, spare: &Key) -> Extra {
         let body = Bytes::from_static(b"a body that has another checksum");
         let put = Upload { body, is_new: false, checksum: Some("AAAAAA==".into()), retention: None };

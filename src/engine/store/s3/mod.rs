@@ -8,7 +8,7 @@
 //! - Payloads are not signed, which would hash them twice: their checksum is a signed header, and their
 //!   contents are authenticated by the floors above.
 
-/// A request about one object.
+/// Starts building a request for one object.
 macro_rules! request {
     ($store:ident, $operation:ident, $key:expr) => {
         $store.client().await?.$operation().bucket(&$store.options.bucket).key($store.path($key))
@@ -58,11 +58,11 @@ use crate::store::vault::{LockPolicy, Retention, Vault, VersionId};
 use crate::store::{ObjectMeta, Store, StoreFuture};
 use crate::sys::clock::SystemClock;
 
-/// A bucket and a prefix of it.
+/// A store below a prefix in an S3 bucket.
 pub struct S3Store {
     options: S3Options,
     location: String,
-    /// If the caller has some; otherwise the SDK looks for them.
+    /// Explicit credentials; if `None`, the SDK looks for them.
     credentials: Option<Credentials>,
     /// Created at first use, because finding credentials takes time and a runtime.
     client: OnceCell<Client>,
@@ -70,11 +70,11 @@ pub struct S3Store {
     bucket_is_made: OnceCell<()>,
     /// Set once the server has shown that the bucket exists.
     bucket_is_there: AtomicBool,
-    /// Set once the server has rejected a write because of its condition.
+    /// Set once the server has shown that it does not support conditional writes.
     refuses_conditions: AtomicBool,
-    /// The lock in the repository's config, if the URL asks for none or a weaker one.
+    /// The lock policy in the repository's config. Applies if the URL's policy is absent or weaker.
     recorded_lock: Mutex<Option<LockPolicy>>,
-    /// The clock from which retentions count.
+    /// The clock used to calculate retention dates.
     clock: Arc<dyn Clock>,
     /// Objects written with a lock that has not been verified yet.
     granted: Mutex<Vec<(Key, Retention)>>,
@@ -88,7 +88,7 @@ impl fmt::Debug for S3Store {
 }
 
 impl S3Store {
-    /// The store for `options`, without a request. `create_bucket` makes a missing bucket when it is used.
+    /// Creates the store without sending a request. `create_bucket` creates a missing bucket on first use.
     pub fn new(options: S3Options, create_bucket: bool) -> Self {
         Self {
             location: options.location(),
@@ -112,7 +112,8 @@ impl S3Store {
         self
     }
 
-    /// The bucket's access key as a credentials file; `None` if it is not permanent, but a role's.
+    /// The bucket's access key in credentials-file format; `None` for temporary credentials, such as a
+    /// role's.
     pub fn lasting_key(&self) -> StoreFuture<'_, Option<SecretText>> {
         Box::pin(client::lasting_key(&self.options, &self.location))
     }
@@ -125,7 +126,7 @@ impl S3Store {
         format!("{}{key}", self.options.prefix)
     }
 
-    /// The SDK's client, and a bucket to use it on.
+    /// Returns the SDK client, first creating the bucket if requested.
     async fn client(&self) -> Result<&Client, StoreError> {
         let connect = || client::connect(&self.options, &self.location, self.credentials.clone());
         let client = self.client.get_or_try_init(connect).await?;
@@ -197,7 +198,7 @@ impl S3Store {
     ) -> Result<Bytes, StoreError> {
         let asked = self.asked(key.as_str(), "read");
         let wanted = range.end.checked_sub(range.start);
-        // A range beyond S3's largest object, which servers misread, needs no request; nor does an empty one.
+        // Send no GET for an empty range, or for one beyond S3's maximum size, which servers misread.
         let Some(wanted) = wanted.filter(|bytes| *bytes > 0 && range.end <= OBJECT_MAX_BYTES) else {
             let size = self.stat_now(key).await?.size;
             let is_empty = range.start == range.end && range.end <= size;
@@ -234,12 +235,12 @@ impl S3Store {
         let request = client.head_object().bucket(&self.options.bucket).key(self.path(key));
         match self.answer(self.asked(key.as_str(), "look at"), request.send()).await {
             Ok(head) if head.e_tag().is_none() => Err(errors::no_s3_server(&self.location)),
-            // A response without a body cannot say whether the object or the whole bucket is missing.
+            // A HEAD response has no body to say whether the object or the whole bucket is missing.
             Err(error @ StoreError::NotFound { .. }) => {
                 self.check_bucket(client).await?;
                 Err(error)
             }
-            // Nor whether the clock, the secret key or a missing right was the cause: a read can.
+            // Use a GET to learn whether the cause was the clock, the secret key or a missing permission.
             Err(error @ StoreError::Denied { .. }) => {
                 Err(self.open_object(key, None, Some("bytes=0-0".into())).await.err().unwrap_or(error))
             }
@@ -255,7 +256,7 @@ impl S3Store {
         let request = client.head_bucket().bucket(&self.options.bucket);
         match self.answer(self.asked(&self.options.bucket, "look at"), request.send()).await {
             Err(StoreError::NotFound { .. }) => Err(StoreError::NoStore { location: self.location.clone() }),
-            // Not everybody may check the bucket, and the original error was a different one.
+            // Ignore other errors: these credentials may not be allowed to check the bucket.
             _ => {
                 self.bucket_is_there.store(true, Ordering::Relaxed);
                 Ok(())
@@ -311,7 +312,7 @@ impl S3Store {
         Ok(found)
     }
 
-    /// The first names below the prefix, even those that no repository can have.
+    /// The first page of names below the prefix, including those that are not valid repository keys.
     pub fn first_names(&self) -> StoreFuture<'_, Vec<String>> {
         Box::pin(async move {
             let request = self.client().await?.list_objects_v2().bucket(&self.options.bucket);
@@ -352,7 +353,7 @@ impl S3Store {
     }
 }
 
-/// The largest object that S3 has: 50 TB.
+/// The maximum S3 object size: 50 TB.
 const OBJECT_MAX_BYTES: u64 = 50 << 40;
 
 /// Parses `bytes 3-6/10` to the first byte, the last byte and the size, which may be `*`.
@@ -420,7 +421,7 @@ impl S3Store {
         self
     }
 
-    /// Renews locks when so much of their time is left.
+    /// Renews locks once less than `left` remains.
     pub fn renewed_below(mut self, left: std::time::Duration) -> Self {
         self.options.lock.iter_mut().for_each(|lock| lock.renew_below = left);
         self

@@ -1,8 +1,8 @@
 //! Parses `s3://BUCKET/PREFIX?NAME=VALUE&…`: the location of a bucket and how to access it.
 //!
-//! `[repository.NAME.s3]` has the same options as a table. Credentials do not belong in a URL, which ends up
-//! in shell histories, process lists and messages: they are found where every AWS tool looks for them.
-//! Encryption by the server is a setting of the bucket, and a proxy one of the environment.
+//! The `[repository.NAME.s3]` table accepts the same options. Credentials do not belong in a URL, which ends
+//! up in shell histories, process lists and messages; they come from the standard AWS sources. Server-side
+//! encryption is configured on the bucket, and proxies in the environment.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -53,7 +53,7 @@ pub struct S3Options {
     /// How long the server may be silent: before a connection, a response, or the next piece of a body.
     pub timeout: Duration,
     pub lock: Option<LockPolicy>,
-    /// Whether the proxy of the environment is used; not an option of the URL.
+    /// Whether to use the proxy set in the environment. Not a URL option.
     pub uses_proxy: bool,
 }
 
@@ -118,7 +118,7 @@ impl S3Options {
         Ok(options)
     }
 
-    /// The location, for messages and to tell repositories apart: with the endpoint as the only option.
+    /// The URL without any option except the endpoint. Used in messages and to identify the repository.
     pub fn location(&self) -> String {
         let mut text = format!("s3://{}", self.bucket);
         if !self.prefix.is_empty() {
@@ -132,7 +132,7 @@ impl S3Options {
         text
     }
 
-    /// The class for the object `key`, if not the default. Only contents get one: commands read all the rest.
+    /// The storage class for `key`, if not the default. Only data packs get one; the rest must stay readable.
     pub fn class_of(&self, key: &Key) -> Option<&str> {
         let is_content =
             key.as_str().strip_prefix("packs/").is_some_and(|name| !name.starts_with(META_PACK_DIGIT));
@@ -200,7 +200,7 @@ fn checked_prefix(prefix: &str) -> Result<String, String> {
     if prefix.is_empty() {
         return Ok(String::new());
     }
-    // Checked in a folder, because `tmp` is a valid prefix but not a valid key.
+    // Validate below a dummy folder, because `tmp` is a valid prefix but not a valid key.
     let fault = Key::new(format!("p/{prefix}")).err();
     match fault {
         Some(_) => Err("a prefix has letters, digits and . _ @ : + - between single slashes".into()),

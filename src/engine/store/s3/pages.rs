@@ -1,19 +1,19 @@
-//! Checks the pages of a listing: a hostile server could send them forever, or tokens that fit no request.
+//! Guards paginated listings against a hostile server that sends endless pages or oversized tokens.
 
 use std::collections::HashSet;
 
 use crate::store::ObjectMeta;
 
-/// Most objects that one listing holds: a petabyte of packs.
+/// Maximum objects in one listing: a petabyte of packs.
 const LIST_MAX_OBJECTS: usize = 1 << 24;
-/// Most consecutive pages without an object of ours.
+/// Maximum consecutive pages without a repository object.
 const EMPTY_PAGES_MAX: usize = 1000;
-/// After this many objects, checks for the first time whether they repeat.
+/// Number of objects at which the first check for duplicates runs.
 const FIRST_LOOK_OBJECTS: usize = 1 << 14;
-/// The longest ETag that is kept; usual ones have some 40 bytes.
+/// Maximum ETag length kept; a typical ETag is about 40 bytes.
 pub const ETAG_MAX_BYTES: usize = 128;
 pub const VERSION_ID_MAX_BYTES: usize = 1024;
-/// The longest token for the next page, which goes into a URL: the SDK panics if that is over 64 KiB.
+/// Maximum continuation token length. The token goes into a URL, and the SDK panics above 64 KiB.
 const MARKER_MAX_BYTES: usize = 8 << 10;
 
 /// Whether a token from a server can be sent back in a request.
@@ -37,15 +37,15 @@ pub struct Pages {
 }
 
 impl Pages {
-    /// Whether it is time to check the objects for repetitions.
+    /// Whether it is time to remove duplicate objects.
     pub fn is_due(&self, objects: usize) -> bool {
         objects >= self.next_look.max(FIRST_LOOK_OBJECTS)
     }
 
-    /// Continues with the page of `token`, after `objects` were found; the error says why not. If a check was
-    /// due, `objects` is their number without repetitions.
+    /// Checks that the listing may continue with `token`. `objects` is the count so far, with duplicates
+    /// removed if `is_due` returned true.
     pub fn turn(&mut self, token: Option<&str>, objects: usize) -> Result<(), &'static str> {
-        // A page that leads to an earlier one, or to none, would never end.
+        // A repeated or missing token would make the listing loop forever.
         let place = token.map(|token| {
             let mut place = [0; 16];
             place.copy_from_slice(&blake3::hash(token.as_bytes()).as_bytes()[..16]);
@@ -60,7 +60,7 @@ impl Pages {
         if self.empty > EMPTY_PAGES_MAX || objects > LIST_MAX_OBJECTS {
             return Err("a listing without an end");
         }
-        // Without repetitions, the number has to grow until the next check.
+        // Check for duplicates again once the count has doubled.
         if self.is_due(objects) {
             self.next_look = objects.saturating_mul(2);
         }

@@ -184,7 +184,7 @@ impl S3Store {
         }
     }
 
-    /// Deletes a version; if `bypasses`, despite governance mode, provided these credentials may.
+    /// Deletes a version. `bypasses` overrides governance mode, if the credentials permit it.
     pub(super) async fn delete_version_now(
         &self,
         key: &Key,
@@ -201,7 +201,7 @@ impl S3Store {
         }
     }
 
-    /// An error for missing rights or a retention: servers do not distinguish them.
+    /// Turns `denied` into `Locked` if the object is under retention. Servers report both alike.
     async fn locked(&self, denied: StoreError, key: &Key, id: Option<&VersionId>) -> StoreError {
         match self.retention_now(key, id).await {
             Ok(Some(Retention { mode, until })) if until > self.clock.now() => {
@@ -220,8 +220,8 @@ impl S3Store {
 
 /// Sorts by key, and the versions of each key newest first.
 ///
-/// Delete markers come in a separate list, so their order among versions of the same second is unknown,
-/// except for the newest: of two with the same time, data counts as newer than a marker.
+/// Delete markers come in a separate list, so their order among versions from the same second is unknown,
+/// except for the latest. In a tie, data counts as newer than a marker.
 fn newest_first(found: &mut [ObjectVersion]) {
     found.sort_by(|left, right| {
         let rank = |one: &ObjectVersion| (Reverse(one.is_latest), Reverse(one.modified), one.is_marker);
@@ -229,7 +229,7 @@ fn newest_first(found: &mut [ObjectVersion]) {
     });
 }
 
-/// A server that does not know a feature does not have it; other errors are retried, or prove nothing.
+/// Interprets a failed feature query: `Some(false)` if unsupported, `None` if inconclusive.
 fn of_refusal(error: StoreError) -> Result<Option<bool>, StoreError> {
     match error {
         StoreError::NotFound { .. } | StoreError::Service { is_transient: false, .. } => Ok(Some(false)),

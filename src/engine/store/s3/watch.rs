@@ -1,7 +1,7 @@
 //! Watches the transfer of bodies, so that none can stall forever.
 //!
-//! A time-out for a whole request would cut off honest uploads over a slow line; one for each piece detects a
-//! server that hangs, however long the body is. In an upload, a piece counts when the connection has accepted
+//! A timeout for the whole request would cut off healthy uploads on a slow link. A timeout per piece detects
+//! a hung server, however long the body is. An uploaded piece counts as progress once the connection accepts
 //! it. A download must keep a minimum rate, because one byte a second is a stall too.
 
 use std::convert::Infallible;
@@ -19,13 +19,13 @@ use tokio::time::{Instant, timeout};
 
 use crate::base::recycle;
 
-/// Bytes handed to the connection at a time; small enough that a slow line accepts one in about a second.
+/// Bytes handed to the connection at a time; few enough for a slow link to send in about a second.
 const PIECE_BYTES: usize = 64 << 10;
-/// The least that has to arrive during the time-out; half a kilobyte per second with the default.
+/// Minimum bytes received per timeout period; half a kilobyte per second by default.
 const PROGRESS_MIN_BYTES: u64 = 16 << 10;
-/// How many times longer than other responses the response to an upload may take.
+/// Timeout multiplier for the response to an upload.
 const BUFFERED_FACTOR: u32 = 3;
-/// Most memory that is reserved because a header says so.
+/// Maximum memory preallocated on the strength of a `Content-Length` header.
 const RESERVE_MAX_BYTES: u64 = 64 << 20;
 
 /// Why a transfer was aborted.
@@ -33,9 +33,9 @@ const RESERVE_MAX_BYTES: u64 = 64 << 20;
 pub enum Broken {
     /// Nothing was transferred for this long.
     Stalled(Duration),
-    /// It exceeds the limit; this many bytes were announced or received.
+    /// The body exceeds the limit; this many bytes were announced or received.
     TooLarge(u64),
-    /// It ended after the first number of bytes; the second was announced.
+    /// The body ended early: (bytes received, bytes announced).
     CutOff(u64, u64),
     Failed(Box<dyn std::error::Error + Send + Sync>),
 }
@@ -53,7 +53,7 @@ impl Upload {
         *self.moved.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
     }
 
-    /// How long nothing was transferred, and how long that may last.
+    /// The current idle time and the maximum allowed.
     fn idle(&self, limit: Duration) -> (Duration, Duration) {
         let moved = *self.moved.lock().unwrap_or_else(PoisonError::into_inner);
         let sent = self.sent_bytes.load(Ordering::Relaxed);
@@ -105,7 +105,7 @@ impl Body for Watched {
     }
 }
 
-/// Waits for the response to an upload while data is being transferred.
+/// Waits for the response to an upload, for as long as the upload makes progress.
 pub async fn while_it_moves<T>(
     request: impl Future<Output = T>,
     upload: &Upload,
@@ -130,7 +130,7 @@ pub async fn until_it_begins<T>(request: impl Future<Output = T>, limit: Duratio
     timeout(limit, request).await.map_err(|_| Broken::Stalled(limit))
 }
 
-/// Reads a whole body of `announced` bytes, if that is known, and at most `max_bytes`.
+/// Reads a whole body of at most `max_bytes`, checking its length against `announced` if known.
 pub async fn read_all(
     mut body: ByteStream,
     announced: Option<u64>,
@@ -141,7 +141,7 @@ pub async fn read_all(
         return Err(Broken::TooLarge(size));
     }
     let reserved = announced.unwrap_or(0).min(RESERVE_MAX_BYTES);
-    // At most 64 MiB, which fits.
+    // At most 64 MiB, so it fits in a `usize`.
     let mut bytes = recycle::take(reserved as usize);
     let (mut window, mut window_bytes) = (Instant::now(), 0u64);
     loop {

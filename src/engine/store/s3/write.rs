@@ -1,12 +1,12 @@
 //! Writes to a bucket.
 //!
-//! A create sends the condition `If-None-Match: *`. Some servers reject it (Backblaze B2 and Alibaba OSS
-//! answer 501): there it is left out, which is safe for names that are used once. Others ignore it (older
-//! Ceph, Garage). So a contested name is looked up first, which protects writers that do not race. `init`
-//! tests whether racing writers are protected too, and records the result in the repository.
+//! A create sends the condition `If-None-Match: *`. If the server rejects it (Backblaze B2 and Alibaba OSS
+//! answer 501), the condition is omitted, which is safe for keys that are used once. Other servers ignore it
+//! (older Ceph, Garage). On such servers a contested key is looked up first, which protects writers that do
+//! not race. `init` tests whether racing writers are protected too, and records the result in the repository.
 //!
-//! A write that was not acknowledged may have happened. Nothing here guesses: the error says that the outcome
-//! is unknown, and a retry that finds its own object recognizes it by its contents.
+//! An unacknowledged write may still have succeeded. This module does not guess: the error says that the
+//! outcome is unknown, and a retry recognises its own object by the contents.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -29,14 +29,14 @@ use crate::store::vault::Retention;
 
 /// The largest object that a single request may write: 5 GiB.
 const PUT_MAX_BYTES: u64 = 5 << 30;
-/// How often a write is repeated after colliding with another one at the server.
+/// Maximum retries after a write collides with another at the server.
 const CONFLICTS_MAX: u32 = 6;
 
 pub(super) struct Upload {
     pub body: Bytes,
-    /// Whether it must not overwrite anything.
+    /// True for a create-only write.
     pub is_new: bool,
-    /// Its CRC-32, if that is not computed from the body.
+    /// A CRC-32 to send instead of the one computed from the body.
     pub checksum: Option<String>,
     pub retention: Option<Retention>,
 }
@@ -88,7 +88,7 @@ impl S3Store {
         let has_checksum = self.options.has_checksum || put.retention.is_some();
         let checksum = put.checksum.or_else(|| has_checksum.then(|| crc32(&put.body)));
         let request = request!(self, put_object, key)
-            // At most 5 GiB.
+            // At most 5 GiB, so it fits in an `i64`.
             .content_length(put.body.len() as i64)
             .set_storage_class(self.options.class_of(key).map(StorageClass::from))
             .set_checksum_crc32(checksum.clone())
@@ -116,7 +116,7 @@ impl S3Store {
         let asked = self.asked(bucket, "look at the bucket");
         match self.answer(asked, client.head_bucket().bucket(bucket).send()).await {
             Err(StoreError::NotFound { .. } | StoreError::NoStore { .. }) => {}
-            // Credentials without the right to check may still be allowed to write, and get an error if not.
+            // Credentials that cannot check the bucket may still write to it. If not, the write will fail.
             Ok(_) | Err(StoreError::Denied { .. }) => return Ok(()),
             Err(error) => return Err(error),
         }
@@ -141,9 +141,9 @@ impl S3Store {
     }
 }
 
-/// The CRC-32 of `body` in the form of the header: big-endian, in base64.
+/// The CRC-32 of `body` in header format: big-endian, in base64.
 fn crc32(body: &[u8]) -> String {
-    // The algorithm's checksums have 32 bits.
+    // A CRC-32 always fits in a `u32`.
     let sum = crc_fast::checksum(CrcAlgorithm::Crc32IsoHdlc, body) as u32;
     STANDARD.encode(sum.to_be_bytes())
 }

@@ -1,10 +1,11 @@
-//! Converts the mode of a file with an access ACL to one without it.
+//! Adjusts the mode of a file that is restored without its access ACL.
 //!
-//! Where a file has an ACL, the group bits of its mode are the ACL's mask: the most that anybody named in it
-//! may do, and often more than the file's group. Set without the ACL, they would open the file to that group.
+//! If a file has an ACL, the group bits of its mode hold the ACL mask: the maximum permissions of any named
+//! user or group. That often exceeds what the file's own group may do, so restoring those bits without the
+//! ACL would give the group too much access.
 
 pub const ACCESS_ACL: &[u8] = b"system.posix_acl_access";
-/// The attribute of a directory with the ACL for new entries.
+/// The directory attribute holding the ACL that new entries inherit.
 pub const DEFAULT_ACL: &[u8] = b"system.posix_acl_default";
 
 const GROUP: u16 = 0x04;
@@ -18,7 +19,7 @@ pub fn mode_without_acl(mode12: u32, pairs: &[(Vec<u8>, Vec<u8>)]) -> u32 {
     }
 }
 
-/// The text form of an ACL, one line per entry, with numbers (acl(5)); `None` if it cannot be read.
+/// An ACL in acl(5) text form, one entry per line, with numeric ids; `None` if it is malformed.
 pub fn text(acl: &[u8]) -> Option<String> {
     let mut text = String::new();
     for entry in entries(acl) {
@@ -38,7 +39,7 @@ pub fn text(acl: &[u8]) -> Option<String> {
     (!text.is_empty()).then_some(text)
 }
 
-/// After a version of four bytes, each entry has a tag, permissions and a number (linux/posix_acl_xattr.h).
+/// A four-byte version is followed by entries of tag, permissions and id (linux/posix_acl_xattr.h).
 fn entries(acl: &[u8]) -> &[[u8; 8]] {
     acl.get(4..).unwrap_or_default().as_chunks::<8>().0
 }

@@ -20,7 +20,7 @@ pub const NOATIME: u32 = 0x0000_0080;
 pub const NOCOMPRESS: u32 = 0x0000_0400;
 pub const JOURNAL_DATA: u32 = 0x0000_4000;
 pub const NOTAIL: u32 = 0x0000_8000;
-/// Changes of the directory are synchronous.
+/// Changes to the directory are synchronous.
 pub const DIRSYNC: u32 = 0x0001_0000;
 /// The top of a hierarchy, for the allocator.
 pub const TOPDIR: u32 = 0x0002_0000;
@@ -57,8 +57,8 @@ pub fn get(file: impl AsFd) -> io::Result<u32> {
     }
 }
 
-/// Sets the restorable flags of an open regular file or directory to exactly `wanted`, and leaves the others.
-/// If some cannot be set, the others still are, and the error names the rest.
+/// Sets the restorable flags of an open regular file or directory to exactly `wanted`, leaving other flags
+/// alone. If some cannot be set, sets the rest and returns an error.
 pub fn set(file: impl AsFd, wanted: u32) -> io::Result<()> {
     let wanted = wanted & RESTORABLE;
     let present = match rustix::fs::ioctl_getflags(&file) {
@@ -74,7 +74,7 @@ pub fn set(file: impl AsFd, wanted: u32) -> io::Result<()> {
     };
     let mut reached = present;
     let changes = present ^ all;
-    // Bit by bit; the forbidding ones come last, because nothing can be changed after them.
+    // Retry one flag at a time. Immutable and append-only go last, because they block further changes.
     let bits = (0..32).map(|shift| 1u32 << shift).filter(|bit| changes & bit != 0);
     let (last, early): (Vec<u32>, Vec<u32>) = bits.partition(|bit| FORBIDDING & bit != 0);
     for bit in early.into_iter().chain(last) {

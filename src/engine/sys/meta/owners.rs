@@ -10,10 +10,10 @@ use std::sync::{Arc, PoisonError, RwLock};
 
 /// Initial size of the buffer for an entry.
 const FIRST_TRY_BYTES: usize = 2048;
-/// A group with very many members may be long; a longer entry counts as missing.
+/// Maximum entry size, generous enough for huge groups. A longer entry counts as missing.
 const LONGEST_BYTES: usize = 16 << 20;
 
-/// A cache of names and numbers, for use from any thread.
+/// A thread-safe cache of user and group names and ids.
 #[derive(Debug, Default)]
 pub struct Owners {
     users: Cache<u32, Arc<str>>,
@@ -27,7 +27,7 @@ pub struct Owners {
 pub struct Account {
     pub uid: u32,
     pub gid: u32,
-    /// Its home directory; empty if there is none in UTF-8.
+    /// The home directory; empty if it is unset or not valid UTF-8.
     pub home: String,
 }
 
@@ -76,7 +76,7 @@ impl<K: Eq + Hash, V: Clone> Cache<K, V> {
     }
 }
 
-/// Calls a `get…_r` function with increasing buffer sizes; `None` if there is no entry or no answer.
+/// Calls a `get…_r` function with growing buffers; `None` if there is no entry or the lookup fails.
 fn with_buffer<T>(mut call: impl FnMut(&mut [c_char]) -> Result<Option<T>, i32>) -> Option<T> {
     let mut buffer: Vec<c_char> = vec![0; FIRST_TRY_BYTES];
     loop {

@@ -6,9 +6,9 @@ use std::os::fd::AsFd;
 use rustix::fs::SeekFrom;
 use rustix::io::Errno;
 
-/// The holes in the first `size` bytes of an open file, as offset and length, in ascending order; only those
-/// of at least `min_bytes`, and at most `max_holes`. None if the file system cannot report them. Resets the
-/// reading position to 0. Only worth calling if the stat suggests that there are holes.
+/// The holes in the first `size` bytes of an open file, as (offset, length) in ascending order. Returns at
+/// most `max_holes`, each at least `min_bytes` long, and none if the file system cannot report holes. Rewinds
+/// the file. Only worth calling if the stat suggests that there are holes.
 pub fn holes(file: impl AsFd, size: u64, min_bytes: u64, max_holes: usize) -> io::Result<Vec<(u64, u64)>> {
     let found = find_holes(&file, size, min_bytes, max_holes);
     rustix::fs::seek(&file, SeekFrom::Start(0))?;
@@ -21,7 +21,7 @@ fn find_holes(file: &impl AsFd, size: u64, min_bytes: u64, max_holes: usize) -> 
     while position < size && holes.len() < max_holes {
         let start = match rustix::fs::seek(file, SeekFrom::Hole(position)) {
             Ok(start) => start,
-            // Past the end: the file has shrunk. Not supported: no holes are known.
+            // Either the file has shrunk, or the file system cannot report holes.
             Err(Errno::NXIO | Errno::INVAL | Errno::OPNOTSUPP) => break,
             Err(error) => return Err(error.into()),
         };
@@ -36,7 +36,7 @@ fn find_holes(file: &impl AsFd, size: u64, min_bytes: u64, max_holes: usize) -> 
         if end - start.min(end) >= min_bytes.max(1) {
             holes.push((start, end - start));
         }
-        // While the file changes, a position may come twice, which must not cause an endless loop.
+        // Always advance: a changing file could report the same position forever.
         position = end.max(start.saturating_add(1));
     }
     Ok(holes)

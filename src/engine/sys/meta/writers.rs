@@ -1,7 +1,7 @@
 //! Checks whether any process has a file open for writing.
 //!
-//! The kernel grants a read lease on a file only if nobody has it open for writing, including memory
-//! mappings. The lease is released at once: whoever opens the file meanwhile waits some microseconds.
+//! The kernel grants a read lease only if no process has the file open for writing, including through memory
+//! mappings. The lease is released immediately, so a concurrent open waits only microseconds.
 
 use std::fs::File;
 use std::io;
@@ -10,10 +10,10 @@ use std::os::fd::AsRawFd as _;
 /// `F_SETSIG` (include/uapi/asm-generic/fcntl.h), which the libc crate lacks.
 const F_SETSIG: i32 = 10;
 
-/// True if a program may have `file`, which is open only for reading, open for writing. Also true if the
-/// system does not tell: on network file systems, and for files of other users.
+/// True if another process may have `file` open for writing; our own handle must be read-only. Also true if
+/// this cannot be determined: on network file systems, and for other users' files.
 pub fn may_be_written(file: &File) -> bool {
-    // The signal for another program that breaks the lease: ignored by default, unlike the usual one.
+    // Signal lease breaks with SIGURG, which is ignored by default, unlike the usual SIGIO.
     let lease = || {
         control(file, F_SETSIG, libc::SIGURG)?;
         control(file, libc::F_SETLEASE, libc::F_RDLCK)?;

@@ -1,8 +1,8 @@
 //! Extended attributes, including ACLs and capabilities, read and set exactly and without following links.
 //!
-//! A name in a directory is reached through `/proc/self/fd/N/name`, the only way that needs neither
-//! an open file (which links, pipes and devices do not grant without side effects) nor a joined
-//! path. `N` is our own directory handle, so nobody can lead it elsewhere.
+//! A directory entry is reached through `/proc/self/fd/N/name`. No other method avoids both a joined path and
+//! opening the file, which has side effects for links, pipes and devices. `N` is our own directory handle, so
+//! nobody can redirect the lookup.
 
 use std::io;
 use std::os::fd::{AsFd, AsRawFd as _};
@@ -14,8 +14,8 @@ use crate::sys::path::check_name;
 
 /// Initial buffer size; most lists and values are shorter.
 const FIRST_TRY_BYTES: usize = 1024;
-/// No attribute list or value is longer on Linux (`XATTR_LIST_MAX`, `XATTR_SIZE_MAX` are 64 KiB); some file
-/// systems without the kernel's limits give up to this.
+/// Maximum buffer size. Linux limits lists and values to 64 KiB (`XATTR_LIST_MAX`, `XATTR_SIZE_MAX`), but
+/// some file systems return more.
 const LONGEST_BYTES: usize = 16 << 20;
 
 #[derive(Debug, Default)]
@@ -26,7 +26,7 @@ pub struct Xattrs {
     pub unreadable: Vec<(Vec<u8>, io::Error)>,
 }
 
-/// The owner of attributes: an open file or directory, or a name in a directory.
+/// How to reach the file whose attributes are read or set.
 enum Subject<'a, F> {
     /// By its descriptor.
     Open(&'a F),
@@ -173,7 +173,7 @@ pub fn read_child(dir: &impl AsFd, name: &[u8]) -> io::Result<Xattrs> {
     Subject::<'_, std::fs::File>::Path(child(dir, name)?).read()
 }
 
-/// The value of one attribute of `name` in `dir`, if it has that.
+/// The value of `attribute` on the entry `name` in `dir`, if it is set.
 pub fn get_child(dir: &impl AsFd, name: &[u8], attribute: &[u8]) -> io::Result<Option<Vec<u8>>> {
     let subject = Subject::<'_, std::fs::File>::Path(child(dir, name)?);
     match grow(|buffer| subject.get(attribute, buffer)) {
@@ -188,7 +188,7 @@ pub fn set_exactly(file: &impl AsFd, wanted: &[(Vec<u8>, Vec<u8>)]) -> Vec<(Vec<
     Subject::Open(file).set_exactly(wanted)
 }
 
-/// As above, for the file of a descriptor opened with `O_PATH`, which may be a symbolic link.
+/// Like [`set_exactly`], for an `O_PATH` descriptor, which may refer to a symbolic link.
 pub(in crate::sys) fn set_place_exactly(
     place: &impl AsFd,
     wanted: &[(Vec<u8>, Vec<u8>)],

@@ -1,6 +1,6 @@
 //! Makes directories writable during a restore: our own read-only ones and, as root, immutable ones.
 //!
-//! Requested directories get their final permissions afterwards, and those on the way to them the old ones.
+//! Afterwards, restored directories get their final permissions, and their ancestors get their old ones back.
 
 use std::fs::File;
 use std::io;
@@ -38,15 +38,15 @@ impl Stat {
         self.is_locked() || (uid != 0 && uid == self.uid && self.mode12 & OWNERS_RIGHTS != OWNERS_RIGHTS)
     }
 
-    /// Whether it is immutable or append-only.
+    /// Whether the file is immutable or append-only.
     pub fn is_locked(&self) -> bool {
-        // STATX_ATTR_IMMUTABLE and STATX_ATTR_APPEND are the bits of the inode flags.
+        // STATX_ATTR_IMMUTABLE and STATX_ATTR_APPEND have the same values as the inode flags.
         self.attributes & u64::from(flags::FORBIDDING) != 0
     }
 }
 
 impl TargetDir {
-    /// Makes the directory `name` writable; `mode12`, its final permissions, removes any others at once.
+    /// Makes the directory `name` writable, and drops other permissions that its final mode `mode12` lacks.
     pub fn open_up(&self, name: &[u8], mode12: Option<u32>) -> SysResult<OpenedUp> {
         let opened = check_name(name).and_then(|()| open_up_child(self, name, mode12));
         let path = self.place().path_of(name);
@@ -67,7 +67,7 @@ impl TargetDir {
         }
     }
 
-    /// Denies others access to `name`, if its owner or mode will be stricter, before it gets new contents.
+    /// Makes `name` private before it is rewritten, if its current owner, mode or ACL could expose the data.
     pub fn close_to_others(&self, name: &[u8], file: &File, wanted: &Attributes<'_>) -> SysResult<()> {
         let close = || -> io::Result<()> {
             let stat = Stat::of_fd(file)?;
@@ -101,7 +101,7 @@ pub(super) fn open_up_child(dir: impl AsFd, name: &[u8], mode12: Option<u32>) ->
     open_up(rustix::fs::openat(dir, name, open, Mode::empty())?, mode12)
 }
 
-/// Clears the flags that forbid changing or removing `name`, if we may; true if there were any.
+/// Clears the immutable and append-only flags of `name`, if permitted; true if any were cleared.
 pub(super) fn unlock(dir: impl AsFd, name: &[u8]) -> bool {
     let Ok(stat) = Stat::of_child(&dir, name) else { return false };
     if !stat.is_locked() || !matches!(stat.kind, FileKind::File | FileKind::Dir) {
@@ -109,7 +109,7 @@ pub(super) fn unlock(dir: impl AsFd, name: &[u8]) -> bool {
     }
     let open = OFlags::RDONLY | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC | OFlags::NOCTTY;
     let Ok(file) = rustix::fs::openat(dir, name, open, Mode::empty()) else { return false };
-    // It may have been replaced by a device in the meantime.
+    // The entry may have been replaced by a device since the stat.
     Stat::of_fd(&file).is_ok_and(|opened| opened.is_same_file(&stat))
         && flags::get(&file).and_then(|present| flags::set(&file, present & !flags::FORBIDDING)).is_ok()
 }
@@ -142,7 +142,7 @@ impl OpenedUp {
         Ok(rustix::fs::chmodat(CWD, fd_path(&self.place), mode, AtFlags::empty())?)
     }
 
-    /// Restores its original metadata.
+    /// Restores the directory's original mode and flags.
     pub fn close_again(self) -> SysResult<()> {
         let flags = |present| open_for_flags(&self.place).and_then(|file| flags::set(&file, present));
         let closed = self.flags.map_or(Ok(()), flags);

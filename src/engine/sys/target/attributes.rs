@@ -6,9 +6,9 @@
 //! 4. The mode. 5. The times, which all of the above may touch. 6. Flags, because an immutable file cannot be
 //!    changed any more.
 //!
-//! An attribute that cannot be set is reported, unless it is already right, or only root can set it and we
-//! are not root. The others are still set. A program whose owner could not be set never becomes setuid: it
-//! would run as the wrong user.
+//! Failure to set an attribute is reported, unless it already has the right value, or needs root and we are
+//! not root. The remaining attributes are still set. A program whose owner could not be set never becomes
+//! setuid: it would run as the wrong user.
 
 use std::fs::File;
 use std::io;
@@ -37,7 +37,7 @@ pub struct Attributes<'a> {
     pub keep_setid: bool,
     pub mtime: Option<Timestamp>,
     pub atime: Option<Timestamp>,
-    /// All extended attributes: others are removed.
+    /// The complete set of extended attributes; any others are removed.
     pub xattrs: Option<&'a [(Vec<u8>, Vec<u8>)]>,
     /// All restorable inode flags (`meta::flags`); for regular files and directories only.
     pub flags: Option<u32>,
@@ -53,7 +53,7 @@ impl Attributes<'_> {
     }
 }
 
-/// How the subject is reached.
+/// A handle to the file whose attributes are set.
 enum Handle<'a> {
     /// Open for reading or writing.
     Open(&'a dyn AsFd),
@@ -93,7 +93,7 @@ impl TargetDir {
         }
     }
 
-    /// Clears the flags that forbid changing or removing `name`, if we may; returns true if any was cleared.
+    /// Clears the immutable and append-only flags of `name`, if permitted; true if any were cleared.
     pub fn clear_forbidding_flags(&self, name: &[u8]) -> bool {
         check_name(name).is_ok() && access::unlock(self, name)
     }
@@ -136,7 +136,7 @@ fn apply(
                 continue;
             }
             if name == ACCESS_ACL || name == b"*" {
-                // Without its own ACL, or with an inherited one, the mode would grant more.
+                // The ACL is missing or inherited, so narrow the group bits to avoid granting extra access.
                 let is_known = pairs.iter().any(|(name, _)| name == ACCESS_ACL);
                 let plain = |mode| if is_known { mode_without_acl(mode, pairs) } else { mode & !0o070 };
                 mode12 = mode12.map(plain);
@@ -170,7 +170,7 @@ fn apply(
     failed
 }
 
-/// Whether the system denied something that only root may do to one's own file.
+/// Whether the operation failed because it needs root, even on the user's own file.
 fn is_denied_to_user(error: &io::Error) -> bool {
     error.raw_os_error() == Some(libc::EPERM) && !process::is_root()
 }
@@ -195,7 +195,7 @@ impl Handle<'_> {
         if uid.is_none() && gid.is_none() {
             return Ok(());
         }
-        // For the system call, all ones mean "leave unchanged"; no user or group has this number.
+        // `chown` treats `u32::MAX` as "leave unchanged"; no user or group has this id.
         if uid == Some(u32::MAX) || gid == Some(u32::MAX) {
             return Err(io::Error::new(io::ErrorKind::InvalidInput, "4294967295 is not a valid owner"));
         }
@@ -235,7 +235,7 @@ impl Handle<'_> {
     fn set_flags(&self, wanted: u32) -> io::Result<()> {
         match self {
             Handle::Open(file) => flags::set(file, wanted),
-            // Only reached for regular files and directories, whose opening is harmless.
+            // Only reached for regular files and directories, which are safe to open.
             Handle::Place(fd) => {
                 let open = OFlags::RDONLY | OFlags::NONBLOCK | OFlags::CLOEXEC;
                 let file = match rustix::fs::openat(CWD, xattrs::fd_path(fd), open, Mode::empty()) {

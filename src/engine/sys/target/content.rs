@@ -1,4 +1,4 @@
-//! Writes a file's contents: at an offset, with reserved space and with holes.
+//! Writes file contents: positioned writes, preallocation and holes.
 
 use std::fs::File;
 use std::io;

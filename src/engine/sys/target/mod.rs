@@ -1,8 +1,8 @@
 //! Writing strictly beneath a restore's target, even if names in a repository point elsewhere.
 //!
-//! Every operation takes ONE name in ONE open directory. A name with a `/`, `.` or `..` is refused, and no
-//! link is ever followed, so neither a repository nor somebody who replaces directories by links at the same
-//! time can redirect a write. Paths beyond `PATH_MAX` work because no path is ever joined.
+//! Every operation takes ONE name in ONE open directory. `.`, `..` and names containing `/` are refused, and
+//! no link is ever followed, so neither a malicious repository nor a symlink race can redirect a write. Paths
+//! beyond `PATH_MAX` work because no path is ever joined.
 
 mod access;
 pub mod attributes;
@@ -49,7 +49,7 @@ pub enum Special {
 }
 
 impl Target {
-    /// Opens the directory `path`, which must exist. Links in `path` are the user's own, and followed.
+    /// Opens the existing directory `path`. The user chose the path, so links in it are followed.
     pub fn open(path: &Path) -> SysResult<Self> {
         Ok(Self(TargetDir(DirHandle::open_root(path)?)))
     }
@@ -147,12 +147,12 @@ impl TargetDir {
         })
     }
 
-    /// Opens the regular file `name` to change it in place, with its metadata. Refuses anything but a regular
-    /// file. A file with several names (`nlink`) may have one outside the target: the caller decides.
+    /// Opens `name` for an in-place update and returns its metadata too. Refuses anything but a regular file.
+    /// The caller should check `nlink`, because the file may have hard links outside the target.
     pub fn open_existing_for_update(&self, name: &[u8]) -> SysResult<(File, Stat)> {
         let flags = OFlags::RDWR | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC | OFlags::NOCTTY;
         self.doing("open for update", name, |dir| {
-            // Checked first, because opening a device may already have an effect.
+            // Check the type first, because merely opening a device can have side effects.
             let is_file = |stat: &Stat| match stat.kind {
                 FileKind::File => Ok(()),
                 _ => Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file")),
@@ -197,17 +197,17 @@ impl TargetDir {
         const NULL: Special = Special::CharDev(1, 3);
         let name = format!(".lifeboat-device-{}", std::process::id());
         let made = self.make_special(name.as_bytes(), NULL);
-        // If it cannot be removed, it is a harmless pipe.
+        // If removal fails, only a harmless null device is left behind.
         let _ = self.unlink(name.as_bytes());
         made.is_ok()
     }
 
-    /// Removes the file, link or special file `name`; it is no error if there is none.
+    /// Removes the file, link or special file `name`. A missing entry is not an error.
     pub fn unlink(&self, name: &[u8]) -> SysResult<()> {
         self.removing(name, AtFlags::empty())
     }
 
-    /// Removes the empty directory `name`; it is no error if there is none.
+    /// Removes the empty directory `name`. A missing entry is not an error.
     pub fn remove_dir(&self, name: &[u8]) -> SysResult<()> {
         self.removing(name, AtFlags::REMOVEDIR)
     }
@@ -236,7 +236,7 @@ impl TargetDir {
         })
     }
 
-    /// Makes all changes in this directory durable. File systems that do not support it return `INVAL`.
+    /// Makes all changes in this directory durable. Succeeds if the file system cannot sync directories.
     pub fn sync(&self) -> SysResult<()> {
         match rustix::fs::fsync(self) {
             Ok(()) | Err(Errno::INVAL | Errno::OPNOTSUPP) => Ok(()),
@@ -250,7 +250,7 @@ impl TargetDir {
             .map_err(|error| SysError::new("sync the file system of", self.0.path(), error))
     }
 
-    /// Runs `act` on `name` if it is a valid name; adds both to an error.
+    /// Validates `name`, then runs `act`. Adds `op` and the path to any error.
     fn doing<T>(
         &self,
         op: &'static str,
@@ -267,8 +267,8 @@ impl AsFd for TargetDir {
     }
 }
 
-/// Renames a file on file systems whose rename always overwrites: a hard link never does. The error is
-/// `OPNOTSUPP` if there are no hard links either.
+/// Emulates a non-overwriting rename with a hard link, for file systems that lack one. Fails with `OPNOTSUPP`
+/// if hard links are unsupported too.
 fn rename_by_link(
     dir: BorrowedFd<'_>,
     name: &[u8],
@@ -281,7 +281,7 @@ fn rename_by_link(
         Err(Errno::PERM | Errno::NOSYS | Errno::OPNOTSUPP) => return Err(Errno::OPNOTSUPP.into()),
         result => result?,
     }
-    // It has its new name, so it is no failure if the old one cannot be removed.
+    // The file has its new name, so failing to remove the old one is harmless.
     let _ = rustix::fs::unlinkat(dir, name, AtFlags::empty());
     Ok(())
 }

@@ -1,8 +1,8 @@
 //! Removes a whole tree beneath the target, at any depth, without following links or entering other mounts.
 //!
 //! Our own read-only directories and, as root, immutable files are made writable first. Only one directory is
-//! open at a time. `..` leads back, but is only used if it is, by device and inode, the directory that we
-//! came from. So depth needs neither descriptors nor stack.
+//! open at a time, so deep trees need no extra descriptors or stack. The walk climbs back through `..`,
+//! checking by device and inode that it reaches the directory it came from.
 
 use std::io;
 use std::os::fd::{AsFd as _, OwnedFd};
@@ -18,17 +18,17 @@ use crate::sys::stat::{FileKind, Stat};
 use crate::sys::target::{TargetDir, access};
 
 struct Level {
-    /// Its metadata when it was entered.
+    /// The directory's metadata when it was entered.
     stat: Stat,
     place: Place,
-    /// Directories in it that have not been removed yet.
+    /// Subdirectories still to be removed.
     left: Vec<Vec<u8>>,
 }
 
 impl TargetDir {
-    /// Removes `name` with everything in it. Entries that cannot be removed (another mount, a file that
-    /// refuses) stay, with the directories above them; the rest is removed, and the first error is returned.
-    /// It is no error if there is no such entry.
+    /// Removes `name` recursively. Entries that cannot be removed, such as mount points and protected files,
+    /// stay along with their ancestors; the rest is removed, and the first error is returned. A missing entry
+    /// is not an error.
     pub fn remove_tree(&self, name: &[u8]) -> SysResult<()> {
         check_name(name).map_err(|error| self.handle().error("remove", name, error))?;
         match self.look(name)? {
@@ -86,7 +86,7 @@ impl Removal {
         }
     }
 
-    /// Opens the directory `name`, removes everything in it except directories, and lists those.
+    /// Opens the directory `name`, removes its non-directory entries, and lists its subdirectories.
     fn enter(&mut self, here: &OwnedFd, level: &Level, name: &[u8]) -> Option<(OwnedFd, Level)> {
         let refuses =
             |stat: Stat| stat.kind == FileKind::Dir && is_inside(&stat, level) && stat.refuses_work();
@@ -100,7 +100,7 @@ impl Removal {
             Err(error) => {
                 match error.raw_os_error() {
                     Some(libc::ENOENT) => {}
-                    // Replaced by a link or a file since it was listed: that entry itself is removed.
+                    // The directory has been replaced by a link or file since it was listed, so unlink that.
                     Some(libc::ENOTDIR | libc::ELOOP) => self.remove(here, level, name, AtFlags::empty()),
                     _ => self.note("open the directory", level, name, error),
                 }

@@ -1,4 +1,4 @@
-//! Writes a small file completely beneath the target: under another name, then renamed over the old one.
+//! Atomically replaces a small file beneath the target, by writing a temporary file and renaming it.
 
 use std::fs::File;
 use std::io::{self, Read as _, Write as _};
@@ -10,12 +10,12 @@ use crate::sys::error::SysResult;
 use crate::sys::stat::FileKind;
 use crate::sys::target::TargetDir;
 
-/// The largest file that is changed in place.
+/// Maximum file size for `change_file`.
 const FILE_MAX_BYTES: u64 = 16 << 20;
 
 impl TargetDir {
-    /// Replaces `name` by a file with these bytes, permissions and, if given, owner and group. It is durable;
-    /// after a crash, there is the old or the new file. A link with this name is replaced, not followed.
+    /// Durably replaces `name` with a file that has these bytes, mode and, if given, owner and group. A crash
+    /// leaves either the old or the new file. A link called `name` is replaced, not followed.
     pub fn replace_file(
         &self,
         name: &[u8],
@@ -31,7 +31,7 @@ impl TargetDir {
             .map_err(|error| self.handle().error("write", name, error))
             .and_then(|()| self.rename(draft.as_bytes(), self, name, true));
         if result.is_err() {
-            // Useless now; the first error is reported.
+            // Best-effort clean-up; the original error is reported.
             let _ = self.unlink(draft.as_bytes());
         }
         result.and_then(|()| self.sync())

@@ -1,4 +1,4 @@
-//! Builds the model from the facts: devices with kind and content, and what refers to them. It runs nothing.
+//! Builds the storage model from `Facts`: the devices and all references to them. Runs no programs.
 
 use std::collections::BTreeMap;
 
@@ -44,7 +44,7 @@ pub fn build(facts: Facts) -> Storage {
 
 fn device(facts: &Facts, keys: &Keys, block: &Block) -> Device {
     let parents = match block.kind.as_str() {
-        // The kernel reports the devices below this volume; the model lists those of the whole group.
+        // The kernel reports only this volume's devices; the model lists all devices in its group.
         "lvm" => volume(facts, block).map(|one| physical_keys(facts, keys, &one.group)),
         _ => None,
     };
@@ -203,7 +203,7 @@ fn content(facts: &Facts, block: &Block) -> Option<Content> {
     })
 }
 
-/// False for members, containers and similar, such as `zfs_member`, which cannot be mounted.
+/// False for content that cannot be mounted, such as pool members (`zfs_member`) and containers.
 fn is_file_system(name: &str) -> bool {
     let others = ["BitLocker", "bcache", "drbd", "mpath_member", "stratis", "DM_integrity", "DM_verity_hash"];
     !name.ends_with("_member") && !name.ends_with("_raid") && !others.contains(&name)
@@ -248,7 +248,7 @@ fn refer(facts: &Facts, keys: &Keys, storage: &mut Storage) {
     add_foreign_mounts(storage);
 }
 
-/// Adds mounts of unknown devices: very small systems have `/dev/root` at `/`, and fstab may know better.
+/// Uses fstab to find the device behind `/dev/root`, which very small systems mount at `/`.
 fn add_foreign_mounts(storage: &mut Storage) {
     let is_nameless = |mount: &&mut Mount| mount.device.is_none() && mount.source == "/dev/root";
     for mount in storage.mounts.iter_mut().filter(is_nameless) {

@@ -1,10 +1,11 @@
-//! Reads facts about devices: identities, partition tables, arrays, volume groups.
+//! Reads device metadata: identities, partition tables, arrays, volume groups.
 
 use crate::system::capture::probe::{Probe, safe_name};
 use crate::system::capture::storage::facts::{Facts, is_raid};
 use crate::system::parse::{lvm, md, sfdisk};
 
-/// Prints the metadata of the group `$1`. vgcfgbackup replaces its output, so it needs its own directory.
+/// Prints the metadata of volume group `$1`. vgcfgbackup replaces its output file, so it needs a temporary
+/// directory.
 const PRINT_GROUP: &str = "umask 077; d=$(mktemp -d) || exit 1; vgcfgbackup -f \"$d/group\" \"$1\" >&2 && \
                            cat \"$d/group\"; s=$?; rm -rf \"$d\"; exit $s";
 
@@ -60,7 +61,7 @@ fn read_links(probe: &mut Probe, facts: &mut Facts) {
     }
 }
 
-/// Reads facts that lsblk lacks if udev is not running.
+/// Reads the identifiers that lsblk lacks without udev, and checks the first sector for GRUB.
 fn read_identity(probe: &mut Probe, facts: &mut Facts, kname: &str, path: &str) {
     let peek =
         |names: &[&str]| names.iter().find_map(|name| probe.peek(&format!("/sys/block/{kname}/{name}")));
@@ -74,7 +75,7 @@ fn read_identity(probe: &mut Probe, facts: &mut Facts, kname: &str, path: &str) 
     }
 }
 
-/// Converts `naa.5000…` from sysfs to udev's `0x5000…`; an invented `t10.…` is not a world-wide name.
+/// Converts sysfs's `naa.5000…` to udev's `0x5000…`. A synthetic `t10.…` id is not a world-wide name.
 fn normal_wwn(wwid: &str) -> Option<String> {
     match wwid.split_once('.') {
         Some(("naa", digits)) => Some(format!("0x{digits}")),
@@ -107,7 +108,7 @@ fn read_lvm(probe: &mut Probe, facts: &mut Facts) {
         let group = facts.groups[index].name.clone();
         let name = format!("vgcfgbackup-{}.txt", safe_name(&group));
         let backup = probe.run(&name, "sh", &["-c", PRINT_GROUP, "sh", &group]);
-        // LVM writes the same data itself after every change.
+        // Fall back to the backup that LVM itself writes after every change.
         let backup = backup.or_else(|| probe.file(&format!("/etc/lvm/backup/{group}")));
         if backup.is_none() {
             probe.warn(format!("the metadata of the volume group {group} could not be read"));

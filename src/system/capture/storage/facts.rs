@@ -1,4 +1,4 @@
-//! The raw facts about storage, with kernel names for devices, from which the model is built.
+//! The raw storage data from which the model is built. Devices are identified by kernel name.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ pub struct Facts {
     pub by_path: BTreeMap<String, Vec<String>>,
     pub serials: BTreeMap<String, String>,
     pub wwns: BTreeMap<String, String>,
-    /// Files behind loop devices, with their offsets.
+    /// The backing file and offset of each loop device.
     pub loops: BTreeMap<String, (String, u64)>,
     /// Disks whose first sector contains GRUB.
     pub grub: BTreeSet<String>,
@@ -40,7 +40,7 @@ pub struct Facts {
 }
 
 impl Facts {
-    /// A column of lsblk, or else of blkid: `fstype`, `uuid`, `label`, `pttype`…
+    /// A value from lsblk, falling back to blkid: `fstype`, `uuid`, `label`, `pttype`…
     pub fn column(&self, block: &Block, name: &str) -> Option<String> {
         let other = match name {
             "fstype" => "TYPE".to_owned(),
@@ -49,7 +49,7 @@ impl Facts {
         block.column(name).or_else(|| self.blkid.get(&block.path)?.get(&other).cloned())
     }
 
-    /// The type of a device's content, by blkid's name.
+    /// The type of a device's content, as blkid names it.
     pub fn content_type(&self, block: &Block) -> Option<String> {
         self.column(block, "fstype")
     }
@@ -59,7 +59,7 @@ impl Facts {
         matches!(block.kind.as_str(), "disk" | "loop" | "mpath" | "dmraid") || is_raid(block)
     }
 
-    /// The device for a node, in any spelling.
+    /// Finds a device by any of its paths under `/dev`.
     pub fn block_of(&self, node: &str) -> Option<&Block> {
         let is_meant = |block: &&Block| {
             node == block.path
@@ -76,7 +76,7 @@ impl Facts {
         self.mounts.iter().find(here).map(|mount| mount.fs_type.clone())
     }
 
-    /// The mount point of a device, preferably one of the whole file system.
+    /// The mount point of a device, preferring a mount of the whole file system.
     pub fn mount_point(&self, block: &Block) -> Option<&str> {
         let here = |mount: &&Mount| self.block_of(&mount.source).is_some_and(|one| one.kname == block.kname);
         let whole = self.mounts.iter().find(|mount| here(mount) && mount.fs_root == "/");

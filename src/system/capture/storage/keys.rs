@@ -1,4 +1,4 @@
-//! Assigns names to devices that are the same after every boot and in every capture.
+//! Gives each device a key that is stable across boots and captures.
 
 use std::collections::BTreeMap;
 
@@ -6,14 +6,14 @@ use crate::system::capture::storage::facts::{Facts, is_raid};
 use crate::system::parse::lsblk::Block;
 use crate::system::parse::md;
 
-/// The key of each device, by kernel name; all are different.
+/// The unique key of each device, by kernel name.
 pub fn assign(facts: &Facts) -> BTreeMap<String, String> {
     let mut keys: BTreeMap<String, String> = BTreeMap::new();
     let mut taken: Vec<String> = Vec::new();
     for block in &facts.blocks {
         let parent = block.parents.first().and_then(|parent| keys.get(parent)).cloned();
         let mut key = key(facts, block, parent.as_deref());
-        // Two paths to one disk, or a cloned disk: the kernel's name distinguishes them.
+        // Multipath and cloned disks share an identity, so add the kernel name to tell them apart.
         if taken.contains(&key) {
             key = format!("{key}+{}", block.kname);
         }

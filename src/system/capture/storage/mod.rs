@@ -1,7 +1,7 @@
 //! Captures disks and everything on them, as a tree.
 //!
-//! Reading (here, in `devices` and `contents`) and building (`build`, pure) are separate, so that
-//! configurations without a test machine can be tested too.
+//! Reading (here and in `devices` and `contents`) is separate from building (`build`, which is pure), so any
+//! configuration can be tested without a matching machine.
 
 mod build;
 mod contents;
@@ -37,14 +37,14 @@ pub fn collect(probe: &mut Probe) -> Storage {
 fn read_kernel(probe: &mut Probe, facts: &mut Facts) {
     // lsblk only shows recent changes after udev has processed them.
     probe.run("udevadm.txt", "udevadm", &["settle", "--timeout=10"]);
-    // All columns: their names differ between versions, and an unknown one is an error.
+    // Request all columns: their names differ between versions, and an unknown name is an error.
     let output = probe.run_allowing("lsblk.json", "lsblk", &["-J", "-b", "-O"], &[32, 64]);
     match output.as_deref().map(lsblk::parse) {
         Some(Some(blocks)) => facts.blocks = blocks,
         Some(None) => probe.warn("lsblk did not print a list of devices"),
         None => probe.warn("lsblk did not list the block devices: disks are not captured"),
     }
-    // It exits with 2 if no device has any contents.
+    // blkid exits with 2 if no device has recognisable contents.
     if let Some(output) = probe.run_allowing("blkid.txt", "blkid", &["-o", "export"], &[2]) {
         facts.blkid = lsblk::parse_blkid(&output);
     }
@@ -57,7 +57,7 @@ fn read_kernel(probe: &mut Probe, facts: &mut Facts) {
         }
     };
     facts.swaps = probe.peek("/proc/swaps").map(|file| mounts::parse_swaps(&file)).unwrap_or_default();
-    // Only local file systems: an unreachable server would block. Status 1 if one cannot be queried.
+    // Local only, since an unreachable server would block. df exits with 1 if any query fails.
     let columns = "--output=size,used,itotal,iused,target";
     if let Some(output) = probe.run_allowing("df.txt", "df", &["-l", "-B1", columns], &[1]) {
         facts.usage = mounts::parse_df(&output);

@@ -1,5 +1,5 @@
-//! The privileges without which a server hides triggers and routines. The dump program would leave them out
-//! without noticing, and queries do not find them either, so the grants themselves are read.
+//! Checks the privileges needed to see triggers and routines. Without those privileges, the dump program
+//! silently omits the objects and queries cannot find them either, so this module reads the grants.
 
 use std::collections::BTreeSet;
 
@@ -8,7 +8,7 @@ use crate::system::database::client::Source;
 use crate::system::database::mysql::quoted;
 use crate::system::database::mysql::schema::Schema;
 
-/// Without one of these for the whole server, a user sees only databases that it has rights to.
+/// Without one of these global privileges, a user sees only the databases it has privileges on.
 const SEE_DATABASES: [&str; 10] = [
     "SHOW DATABASES",
     "SELECT",
@@ -21,10 +21,10 @@ const SEE_DATABASES: [&str; 10] = [
     "TRIGGER",
     "EXECUTE",
 ];
-/// With one of these, a user sees the routines of a database. If it may not read all of their text, the dump
-/// program says so.
+/// Any of these privileges makes a database's routines visible. If a routine's definition is unreadable, the
+/// dump program reports that itself.
 const SHOW_ROUTINES: [&str; 4] = ["EXECUTE", "CREATE ROUTINE", "ALTER ROUTINE", "SHOW CREATE ROUTINE"];
-/// With one of these rights for the whole server, a user can read all routines.
+/// Either of these global privileges lets a user read all routines.
 const READ_ROUTINES: [&str; 2] = ["SELECT", "SHOW_ROUTINE"];
 
 impl Source {
@@ -36,10 +36,10 @@ impl Source {
         schemas: &[Schema],
         sink: &mut dyn Sink,
     ) -> Result<(), ContributeError> {
-        // Without `FOR`, the grants of active roles are shown too. Some modes change the quotes.
+        // Without `FOR`, grants of active roles are shown too. `sql_mode` is reset as it affects quoting.
         let query = "SET SESSION sql_mode = ''; SELECT CURRENT_USER(); SHOW GRANTS";
         let rows = match self.rows(client, query) {
-            // Such a server hides nothing from anybody.
+            // A server that runs without grant tables hides nothing.
             Err(error) if error.0.contains("--skip-grant-tables") => return Ok(()),
             rows => rows?,
         };
@@ -70,12 +70,12 @@ impl Source {
     }
 }
 
-/// The privileges that are missing to see everything in `database`, each with its place.
+/// The privileges still needed to see everything in `database`, each with its scope.
 fn missing(grants: &[String], version: &str, database: &str) -> Vec<String> {
     let has = |privileges: &[&str], database: &str| place_of(grants, privileges, database).is_some();
     let mut missing = Vec::new();
     if !has(&["TRIGGER"], database) {
-        // A server heeds only one of several patterns that match a database: the one that is there.
+        // The server applies only one of the patterns that match a database, so reuse the existing pattern.
         let place = place_of(grants, &["SELECT"], database).map(str::to_owned);
         missing.push(format!("TRIGGER ON {}", place.unwrap_or_else(|| format!("{}.*", quoted(database)))));
     }
@@ -91,7 +91,7 @@ fn missing(grants: &[String], version: &str, database: &str) -> Vec<String> {
     missing
 }
 
-/// The place, such as `*.*`, for which one of `privileges` was granted and that includes all of `database`.
+/// The scope, such as `*.*`, of a grant that gives any of `privileges` on the whole of `database`.
 fn place_of<'g>(grants: &'g [String], privileges: &[&str], database: &str) -> Option<&'g str> {
     grants.iter().find_map(|grant| {
         let (granted, rest) = grant.strip_prefix("GRANT ")?.split_once(" ON ")?;
@@ -106,7 +106,7 @@ fn place_of<'g>(grants: &'g [String], privileges: &[&str], database: &str) -> Op
     })
 }
 
-/// True if `pattern`, in which `%` and `_` have the meaning that they have for `LIKE`, matches `name`.
+/// True if `name` matches the SQL `LIKE` pattern `pattern`.
 fn is_like(name: &str, pattern: &str) -> bool {
     let (mut name_rest, mut rest) = (name.chars(), pattern.chars());
     match rest.next() {

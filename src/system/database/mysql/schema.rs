@@ -1,4 +1,4 @@
-//! The databases of a MySQL or MariaDB server, and their parts that cannot be dumped.
+//! Lists the databases of a MySQL or MariaDB server, and finds objects that cannot be dumped.
 
 use crate::repo::attachment::{ContributeError, Sink};
 use crate::system::database::client::Source;
@@ -58,7 +58,7 @@ impl Source {
         Ok(there)
     }
 
-    /// Separates broken views from others, because the dump program would fail at the first broken one.
+    /// Sets broken views aside, because they would make the dump program fail.
     fn part_views(
         &self,
         client: &str,
@@ -75,7 +75,7 @@ impl Source {
                 .any(|row| row[0] == name && row.iter().any(|text| text.contains("references invalid")))
         });
         (schema.broken_views, schema.views) = (broken, whole);
-        // Such a view works again once its definer has the right, so it is not worthless.
+        // A view whose definer only lacks a privilege can be repaired, so omitting it is a real loss.
         let denied = |view: &String| {
             let name = format!("{}.{view}", schema.name);
             let mut its = found.iter().filter(|row| row[0] == name).flatten();

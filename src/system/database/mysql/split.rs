@@ -1,8 +1,9 @@
-//! Splits the dump of several databases into one text for each, and counts its rows.
+//! Splits a multi-database dump into one SQL script per database, and counts the rows.
 //!
-//! Only a single run of the dump program shows all databases at the same moment, and it writes them to one
-//! stream. Separate texts can be loaded alone, and under another name, because nothing in them names their
-//! database. The numbers of rows come from the dump itself, because a separate query would see a later state.
+//! Only a single run of the dump program sees all databases at the same moment, and it writes them to one
+//! stream. After splitting, each script can be loaded on its own and under another name, because it never
+//! names its database. Row counts come from the dump itself, because a separate query would see a later
+//! state.
 //!
 //! Rows may contain anything, but the program writes line feeds in them as `\n`, so a line that begins with
 //! `USE` is always a statement.
@@ -10,33 +11,33 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, BufRead as _, BufReader, Read};
 
-/// Longest piece of a line in memory. A line can be a row of a gigabyte.
+/// Maximum bytes of a line held in memory. A single row can be a gigabyte long.
 const PIECE_MAX_BYTES: u64 = 1 << 20;
-/// Longest text before the first database: settings, and perhaps the position in the log.
+/// Maximum size of the text before the first database: settings, and perhaps the log position.
 const PREAMBLE_MAX_BYTES: usize = 1 << 20;
-/// Bytes of the end that are kept: MariaDB writes its position there.
+/// Bytes kept from the end of the dump, where MariaDB writes its log position.
 const TAIL_BYTES: usize = 64 << 10;
-/// Engines that show rows which are stored elsewhere. The dump program leaves those rows out.
+/// Storage engines whose rows are stored elsewhere. The dump program leaves those rows out.
 const INDIRECT: [&str; 6] = ["MRG_MYISAM", "FEDERATED", "CONNECT", "OQGRAPH", "SPIDER", "VP"];
 
-/// The facts about one database, from the dump.
+/// Metadata about one database, gathered from the dump.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Contents {
     /// The number of rows of each table.
     pub rows: BTreeMap<String, u64>,
-    /// Tables whose former rows are counted as well.
+    /// System-versioned tables, whose counts include historical rows.
     pub with_history: BTreeSet<String>,
-    /// Tables that show rows which are stored elsewhere.
+    /// Tables whose rows are stored elsewhere.
     pub indirect: BTreeSet<String>,
-    /// Statements for columns with a default from a sequence. Such a default names its database, so it is
-    /// only set when the table is in its final place.
+    /// Statements that set sequence-based column defaults. Such a default names its database, so it is only
+    /// set once the table has been moved into place.
     pub defaults: String,
 }
 
 /// A dump, read database by database.
 pub struct Split<R: Read> {
     input: BufReader<R>,
-    /// The settings at the beginning, which each text needs.
+    /// The settings at the start of the dump, which every database's script needs.
     pub preamble: Vec<u8>,
     pub tail: Vec<u8>,
     pub contents: Contents,
@@ -61,7 +62,7 @@ struct Insert {
 }
 
 impl Insert {
-    /// Counts the rows that begin in `piece`; returns their number at the end of the statement.
+    /// Counts the rows that begin in `piece`. Returns the total once the statement ends.
     fn read(&mut self, piece: &[u8]) -> Option<u64> {
         for &byte in piece {
             match (self.quote, byte) {
@@ -105,19 +106,18 @@ impl<R: Read> Split<R> {
         Ok(split)
     }
 
-    /// The name of the next database, whose text is then read; `None` at the end of a complete dump.
+    /// Advances to the next database and returns its name; `None` at the end of a complete dump.
     pub fn next_database(&mut self) -> io::Result<Option<String>> {
         self.contents = Contents::default();
         let Some(name) = self.next.take() else { return self.expect_end() };
-        // The line with the database's name is dropped, because it would redirect the load to the old
-        // database.
+        // Drop the `USE` line, which would redirect the load to the original database.
         self.piece.clear();
         self.at = 0;
         if !self.seen.contains(&name) {
             self.seen.push(name.clone());
             return Ok(Some(name));
         }
-        // The views of all databases follow the tables. They were left out, except for new ones.
+        // A repeated name starts the views section. Known views were excluded, so any view here is new.
         while self.advance()? || self.next.take().is_some() {
             if self.piece.starts_with(b"/*!50001 CREATE") || self.piece.starts_with(b"CREATE") {
                 return Err(io::Error::other(
@@ -135,7 +135,7 @@ impl<R: Read> Split<R> {
         Err(io::Error::other("the dump has no end mark, so it is incomplete"))
     }
 
-    /// Reads the next piece of the text; returns false at the beginning of the next database, and at the end.
+    /// Reads the next piece of text. Returns false when the next database begins or the input ends.
     fn advance(&mut self) -> io::Result<bool> {
         self.piece.clear();
         self.at = 0;
@@ -186,7 +186,7 @@ impl<R: Read> Split<R> {
         self.piece = changed.map_or(piece, String::into_bytes);
     }
 
-    /// Continues the statement that fills the table.
+    /// Counts the rows in the next piece of the current INSERT statement.
     fn count(&mut self, piece: &[u8]) {
         if let Some(rows) = self.insert.as_mut().and_then(|insert| insert.read(piece)) {
             *self.contents.rows.entry(self.table.clone()).or_default() += rows;
@@ -201,14 +201,14 @@ fn is_indirect(line: &str) -> bool {
     engine.is_some_and(|engine| INDIRECT.iter().any(|one| one.eq_ignore_ascii_case(engine)))
 }
 
-/// Splits a column's definition into the part before its default from a sequence, and that default.
+/// Splits a column definition into the text before its sequence default, the default, and the rest.
 fn sequence_default(line: &str) -> Option<(String, String, String)> {
     let (before, rest) = line.strip_prefix("  `").and(line.split_once(" DEFAULT nextval("))?;
     let end = rest.find("`)")? + 2;
     Some((before.to_owned(), format!("nextval({}", &rest[..end]), rest[end..].to_owned()))
 }
 
-/// The name at the beginning of `text`, which follows its opening quote.
+/// Parses a quoted identifier; `text` starts just after the opening backtick.
 fn identifier(text: &str) -> String {
     let mut name = String::new();
     let mut chars = text.chars().peekable();
@@ -227,7 +227,7 @@ pub fn quoted(name: &str) -> String {
 }
 
 impl<R: Read> Read for Split<R> {
-    /// The text of the current database.
+    /// Reads the SQL of the current database.
     fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
         while self.at == self.piece.len() {
             if self.next.is_some() || !self.advance()? {

@@ -1,7 +1,7 @@
 //! Users and grants of MySQL and MariaDB, in a form that does not change existing logins on the server.
 //!
-//! An existing server has its own root, with its own way to log in. If the dump replaced that, the next
-//! connection of the restore itself would be refused.
+//! An existing server has its own root account and authentication method. If the dump replaced them, the
+//! restore's own next connection would be refused.
 
 use crate::repo::attachment::{ContributeError, Sink};
 use crate::system::database::client::{Source, fault, file};
@@ -47,11 +47,11 @@ impl Source {
             "SELECT CONCAT(QUOTE(user), '@', QUOTE(host)) FROM mysql.user WHERE user NOT LIKE 'mysql.%' \
              ORDER BY user, host",
         )?;
-        // Users may have roles, which are users too: all of them come first, and what refers to others last.
+        // Roles are users too, so create all users before the grants and default roles that refer to them.
         let (mut created, mut granted, mut roles) = Default::default();
         let add = |text: &mut String, statement: &str| text.extend([statement, ";\n"]);
         for user in users.iter().filter_map(|row| row.first()) {
-            // Hashes of passwords are bytes, which are no text otherwise.
+            // Password hashes are binary, so print them as hex.
             let show = format!("/*!80017 SET print_identified_with_as_hex = 1 */; SHOW CREATE USER {user}");
             for row in self.rows(client, &show)? {
                 let create = row.join("\t").replacen("CREATE USER", "CREATE USER IF NOT EXISTS", 1);
@@ -73,12 +73,12 @@ impl Source {
     }
 }
 
-/// `text` without the parts of grants that would change a login: each user's login was set when the user was
-/// created.
+/// Strips the `IDENTIFIED` clauses from grants, because they would change existing logins. New users already
+/// get their credentials from `CREATE USER`.
 fn without_logins(text: &str) -> String {
     let mut all = String::with_capacity(text.len());
     for line in text.lines() {
-        // Names are quoted, so nothing after the last quote belongs to one.
+        // Names are quoted, so nothing after the last backtick is part of a name.
         let names_end = line.rfind('`').map_or(0, |at| at + 1);
         match line[names_end..].find(" IDENTIFIED ").filter(|_| line.starts_with("GRANT ")) {
             None => all.push_str(line),

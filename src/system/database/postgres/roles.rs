@@ -1,12 +1,12 @@
-//! Roles and tablespaces of PostgreSQL, in a form that does not change existing ones.
+//! Rewrites a PostgreSQL dump of roles and tablespaces so that it leaves existing ones unchanged.
 //!
-//! `pg_dumpall` creates each role and then sets its password and rights, even if the role exists. On a server
-//! in use, that would restore old passwords, and fail for each existing role. So a role, with everything that
-//! belongs to it, is only created if it does not exist. An existing one keeps its password, its rights and
-//! its settings; it gets the settings of the dump if it has none at all. [`KEPT`] marks the warning that says
-//! what the dump has instead.
+//! `pg_dumpall` creates each role and then sets its password and privileges, even if the role exists. On a
+//! live server, that would restore old passwords and fail for each existing role. So a role and its
+//! attributes are only created if the role is missing. An existing role keeps its password, privileges and
+//! settings; it gets the dump's settings only if it has none. If it differs from the dump, a warning
+//! containing [`KEPT`] shows the dump's version.
 
-/// The beginning of settings for all roles.
+/// The prefix of statements that change a setting for all roles.
 const FOR_ALL: &str = "ALTER ROLE ALL SET ";
 
 /// Part of the warning for each existing role that differs from the dump.
@@ -16,7 +16,7 @@ pub const KEPT: &str = "exists already, and keeps what it has";
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct Globals {
     pub roles: String,
-    /// Separate from the roles, because a server for a rehearsal does not need them.
+    /// Kept separate from the roles, because a rehearsal server needs no tablespaces.
     pub tablespaces: String,
 }
 
@@ -74,8 +74,8 @@ impl Globals {
     }
 }
 
-/// Gives the first superuser of a new cluster the password in `statements`, if it has none. On a server with
-/// databases, it may have none on purpose.
+/// Gives a new cluster's bootstrap superuser the password in `statements`, if it has no password. Servers
+/// that already have databases are left alone, because there the omission may be deliberate.
 fn first_password(role: &str, statements: &[&str]) -> Option<String> {
     let (hash, _) = statements.first()?.split_once(" PASSWORD '")?.1.split_once('\'')?;
     Some(format!(
@@ -88,8 +88,8 @@ fn first_password(role: &str, statements: &[&str]) -> Option<String> {
     ))
 }
 
-/// Runs `changes`, and takes them back with a warning if they change more than settings where there were
-/// none. `has` selects rights and settings.
+/// SQL that runs `changes`, then rolls them back with a warning if they altered privileges or existing
+/// settings. `has` is the query fragment that selects the privileges and settings.
 fn unless_it_differs(what: &str, has: &str, changes: &str) -> String {
     let warning = literal(&format!("{what} {KEPT}; the dump has: {changes}"));
     format!(
@@ -99,13 +99,13 @@ fn unless_it_differs(what: &str, has: &str, changes: &str) -> String {
     )
 }
 
-/// A literal, because a comment may hold any mark of dollar quotes.
+/// Wraps `statements` in a `DO` block. Uses a literal, since comments may contain any dollar-quote tag.
 fn block_of(statements: &str) -> String {
     let variables = "rights jsonb; settings text[]; new_rights jsonb; new_settings text[];";
     format!("DO {};\n", literal(&format!("DECLARE {variables}\nBEGIN {statements} END")))
 }
 
-/// `statement` without the hash of a password, which contains no quote.
+/// Removes the `PASSWORD` clause from `statement`. A password hash never contains a quote.
 fn without_password(statement: &str) -> String {
     let parts = statement.split_once(" PASSWORD '").and_then(|(before, rest)| {
         let (_, after) = rest.split_once('\'')?;
@@ -123,7 +123,7 @@ fn statements(text: &str) -> Vec<String> {
             continue;
         }
         statement.push_str(line);
-        // A text can continue on the next lines.
+        // A quoted string can span several lines.
         if line.ends_with(';') && !is_quoted(&statement) {
             all.push(std::mem::take(&mut statement));
         } else {

@@ -14,7 +14,7 @@ dir=$1 part=$2
 [ ! -e "$part/.moved" ] || (cd -- "$dir" && xargs -0 rm -rf --) < "$part/.moved"
 rm -rf -- "$part""#;
 
-/// Creates the directories, with the given owner if any; fails if there are files, or less than `$4` MiB.
+/// Creates the directories, owned by `$3` if set. Fails if `$1` is not empty or has under `$4` MiB free.
 const BEGIN_CLUSTER: &str = r#"
 set -e
 dir=$1 part=$2 owner=$3 needed=$4
@@ -30,8 +30,8 @@ if [ "$free" -lt "$needed" ]; then
 fi
 install -d -m 0700 ${owner:+-o "$owner"} "$part""#;
 
-/// Moves a cluster up into its directory, which may be a mount point and so cannot be replaced. No server
-/// starts without `PG_VERSION`, so that comes last.
+/// Moves the cluster's files up into the data directory, which may be a mount point and so cannot be
+/// replaced. `PG_VERSION` is moved last, because no server starts without it.
 const PLACE_CLUSTER: &str = r#"
 set -e
 cd -- "$1"
@@ -44,7 +44,7 @@ cd ..
 rm -r -- "${1##*/}"
 sync ."#;
 
-/// Runs the first existing one of several programs.
+/// Runs `pg_verifybackup` from the first of the given paths that exists.
 const VERIFY_CLUSTER: &str = r#"
 dir=$1
 shift
@@ -61,8 +61,8 @@ if [ -e "$1" ]; then
   exit 1
 fi"#;
 
-/// Fails if the file is a directory, or if a program has the old SQLite file open: it would go on writing to
-/// a file that nobody sees any more. Also removes old temporary files beside it.
+/// Fails if the destination is a directory, or if a program has the old SQLite file open, since that program
+/// would keep writing to a deleted file. Also removes stale temporary files.
 const BEGIN_SQLITE: &str = r#"
 part=$1 file=$2
 if [ -d "$file" ]; then
@@ -82,12 +82,12 @@ fi
 mkdir -p -- "$(dirname -- "$file")"
 rm -f -- "$part" "$part-journal" "$part-wal" "$part-shm""#;
 
-/// Writes an exact copy, which nobody else can read before it has its owner.
+/// Writes an exact copy, which stays private until its owner and mode are set.
 const WRITE_SQLITE: &str = r#"umask 077; cat > "$1""#;
 
-/// Moves a SQLite file into place, with the owner and mode of the old one, or else those in the dump. The old
-/// log is removed first, because it would be applied to the new file. Before that it is merged into the old
-/// file, so that nothing is lost if this is interrupted.
+/// Moves a SQLite file into place, with the old file's owner and mode, or else those recorded in the dump.
+/// First the old log is checkpointed into the old file, so that an interruption loses nothing. Then the log
+/// is removed, because it would otherwise be applied to the new file.
 const PLACE_SQLITE: &str = r#"
 set -e
 part=$1 file=$2 owner=$3 mode=$4 sqlite=$5
@@ -104,9 +104,9 @@ rm -f -- "$file-wal" "$file-shm" "$file-journal"
 mv -fT -- "$part" "$file"
 sync -- "$(dirname -- "$file")""#;
 
-/// Fails if the Redis server that uses the file is running, or would load another one. Other servers are
-/// ignored. If a server does not tell its directory, it counts as the user of the file if the dump came from
-/// that path, `$2`.
+/// Fails if the Redis server that uses the file is running, or would load an append-only file instead. Other
+/// servers are ignored. A server that does not report its directory is assumed to use `$2`, the path that the
+/// dump came from.
 const REDIS_RESTS: &str = r#"
 file=$1 own=$2 append=$3
 shift 3
@@ -129,7 +129,7 @@ for other in "${append%/*}" appendonlydir appendonly.aof; do
   fi
 done"#;
 
-/// Writes a Redis file. A missing directory is created for the server's account, if there is one.
+/// Writes a Redis file. Creates a missing directory, owned by `redis` if that account exists.
 const WRITE_REDIS: &str = r#"
 set -e
 umask 077
@@ -147,8 +147,8 @@ redis-check-rdb "$1" >&2 && exit 0
 rm -f -- "$1"
 exit 1"#;
 
-/// Moves a Redis file to its place, with the owner of the directory. A server that keeps an append-only file
-/// reads nothing else, and would start empty without one: the dump becomes its beginning, too.
+/// Moves a Redis file into place, with the same owner as its directory. A server in append-only mode ignores
+/// that file and would start empty, so the dump also becomes the base of a new append-only file.
 const PLACE_REDIS: &str = r#"
 set -e
 part=$1 file=$2 append=$3
@@ -293,7 +293,7 @@ impl Restore<'_> {
         Ok(vec![self.action("load", title, &[], vec![command])])
     }
 
-    /// Fails if `path` exists.
+    /// Commands that fail if `path` exists; empty if it may be replaced.
     fn unless_there(&self, path: &str) -> Vec<CommandLine> {
         if self.target.replace { Vec::new() } else { vec![self.target.script(NOT_THERE, &[path])] }
     }

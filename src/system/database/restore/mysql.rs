@@ -1,10 +1,10 @@
-//! MySQL and MariaDB: loads the tables of each database into a temporary one, compares them, and then moves
-//! them to their place.
+//! MySQL and MariaDB: loads each database's tables into a temporary database, verifies them, and then moves
+//! them into place.
 //!
-//! These servers cannot rename a database, but one statement can move any number of tables, completely or not
-//! at all. It moves the old tables out and the new ones in, so at every moment either the old or the new ones
-//! are in place. Views, routines, triggers and events cannot be moved. They are created in place afterwards,
-//! and if one of them fails, the data stay there. Only then are the old tables dropped.
+//! These servers cannot rename a database, but one statement can move any number of tables atomically. That
+//! statement swaps the old tables for the new, so one complete set is always in place. Views, routines,
+//! triggers and events cannot be moved, so they are created afterwards; if that fails, the data stays in
+//! place. The old tables are dropped last.
 //!
 //! A marker table in the temporary database shows the progress of a load, so that the next attempt can
 //! continue.
@@ -18,18 +18,18 @@ use crate::system::database::spec::Engine;
 
 /// The marker table; it exists when all tables of a database are loaded.
 const LOADED: &str = "lifeboat_loaded";
-/// Its name after the tables were moved to their place.
+/// The marker table's name after the tables have been moved into place.
 const PLACED: &str = "lifeboat_placed";
 
-/// Runs the statements that a query finds. They are sent as one, so the server carries them all out even if
-/// the client dies.
+/// Runs the statements that a query returns. They are sent as one batch, so the server executes them all even
+/// if the client dies.
 const GENERATED: &str = r#"
 query=$1
 shift
 statements=$(printf '%s' "$query" | "$@") || exit 1
 [ -z "$statements" ] || printf 'DELIMITER //\n%s//\n' "$statements" | "$@""#;
 
-/// Fails if a query returns anything, and prints that after `$1`.
+/// Fails if a query returns any rows, printing the message `$1` and then the rows.
 const FINDS_NOTHING: &str = r#"
 complaint=$1
 shift
@@ -48,8 +48,9 @@ found=$("$@" --database="$place") || exit 1
 printf '%s\n' "$complaint" "$found" >&2
 exit 1"#;
 
-/// Creates users, and grants rights to whatever exists. The dump may also contain rights to tables and
-/// routines that were deleted, and to databases that are not restored. An existing foreign server stays.
+/// Creates users and grants their privileges. Ignores errors about missing objects, because the dump may
+/// contain grants on dropped tables and routines, or on databases that are not being restored. Existing
+/// foreign servers are kept.
 const GRANT: &str = r#"
 said=$("$@" --force 2>&1 > /dev/null)
 wrong=$(printf '%s\n' "$said" | grep '^ERROR' | grep -Ev '^ERROR (1049|1146|1305|1476) ')
@@ -75,10 +76,10 @@ impl Restore<'_> {
             places.push(self.action(&id, title, &[&last], self.mysql_move(stage)));
             places.extend(self.target.resumes.then(|| self.mysql_rows(file, stage)));
         }
-        // All are loaded first, so that an interrupted load continues with what it has.
+        // Load all databases before moving any, so that an interrupted run can reuse what it has loaded.
         let loads: Vec<String> = actions.iter().map(|action| action.id.clone()).collect();
         actions.extend(places.into_iter().map(|place| Action { after: loads.clone(), ..place }));
-        // Views need the rights of their definers, and rights on a routine need that routine.
+        // Grants run twice: views need their definers' privileges, and routine grants need the routines.
         let users = self.files("globals").next();
         let users = users.map(|file| vec![self.with_client(GRANT, &[], None, self.entry(&file.path))]);
         let ids = |actions: &[Action]| actions.iter().map(|action| action.id.clone()).collect();
@@ -97,11 +98,11 @@ impl Restore<'_> {
         Ok(actions)
     }
 
-    /// The client, on `database` if there is one.
+    /// The client command, connected to `database` if given.
     pub(super) fn mysql_client(&self, database: Option<&str>) -> CommandLine {
         let target = self.target;
-        // The first two options must come first. This machine's configuration files only apply to its own
-        // server.
+        // `--no-defaults` and `--defaults-extra-file` must come first. This machine's option files do not
+        // apply to a temporary server.
         let own = if target.is_ours { vec!["--no-defaults".to_owned()] } else { Vec::new() };
         let flags = target.flags(&[
             ("--defaults-extra-file", &target.credentials_file),
@@ -146,7 +147,7 @@ impl Restore<'_> {
 
     fn mysql_load(&self, file: &AttachedFile, stage: &Stages) -> Action {
         let Stages { name, prefix, loaded, old, .. } = stage;
-        // What an earlier attempt left, of this snapshot or another.
+        // Drop the leftovers of earlier attempts, whichever snapshot they came from.
         let clear = format!(
             "SELECT CONCAT('SET FOREIGN_KEY_CHECKS = 0; DROP DATABASE `', \
              REPLACE(schema_name, '`', '``'), '`;') \
@@ -165,7 +166,7 @@ impl Restore<'_> {
         ];
         let placed =
             if self.target.resumes { format!(" OR table_schema = {}", literal(name)) } else { String::new() };
-        // Tables that were placed, and then dropped with their database, are loaded again.
+        // Reload if the tables were moved into place but their database has since been dropped.
         let query = format!(
             "SELECT COUNT(*) > 0 FROM information_schema.tables WHERE table_schema = {} AND \
              (table_name = '{LOADED}' OR table_name = '{PLACED}' AND EXISTS \
@@ -200,7 +201,7 @@ impl Restore<'_> {
              AND table_name = '{PLACED}';\n",
             literal(&stage.loaded)
         );
-        // Then its tables are no longer there.
+        // Skip the comparison if the tables have already been moved out of the temporary database.
         let check = Check::Prints { command: self.mysql_client(None).reads(query), text: "1".into() };
         Some(Action { check: Some(check), ..self.action(&id, title, &[&load], vec![look]) })
     }
@@ -212,8 +213,9 @@ impl Restore<'_> {
         let (its_name, its_old) = (quoted(name), quoted(old));
         let (mut before, mut away) = (format!("CREATE DATABASE IF NOT EXISTS {its_name}; "), String::new());
         if self.target.replace {
-            // A table with triggers cannot leave its database. What an earlier run left may be referred to by
-            // foreign keys of other databases, which are led back below.
+            // An old database left by an earlier run may be referenced by other databases' foreign keys,
+            // which are redirected below. Triggers are dropped below too, because a table with triggers
+            // cannot change database.
             before.push_str(&format!(
                 "SET FOREIGN_KEY_CHECKS = 0; DROP DATABASE IF EXISTS {its_old}; SET FOREIGN_KEY_CHECKS = 1; \
                  CREATE DATABASE {its_old}; "
@@ -289,14 +291,14 @@ impl Restore<'_> {
     }
 }
 
-/// An expression for the name in `column` as an identifier.
+/// An SQL expression that quotes the value of `column` as an identifier.
 fn identifier(column: &str) -> String {
     format!("CONCAT('`', REPLACE({column}, '`', '``'), '`')")
 }
 
-/// Finds the statements that make foreign keys of other databases refer to `name` again: when its old tables
-/// were moved to `old`, the keys followed them. The `usual` rule is left out, because MariaDB would record
-/// it as another.
+/// A query that generates statements to point other databases' foreign keys back at `name`. The keys followed
+/// the old tables when those were moved to `old`. The default rule, `usual`, is omitted, because MariaDB
+/// would record it as a different rule.
 fn foreign_keys(name: &str, old: &str, usual: &str) -> String {
     let list = |column: &str| format!("GROUP_CONCAT({} ORDER BY ordinal_position)", identifier(column));
     format!(
@@ -324,7 +326,7 @@ fn foreign_keys(name: &str, old: &str, usual: &str) -> String {
     )
 }
 
-/// Queries that find whatever differs from the facts recorded in the dump.
+/// Queries that return every difference from the results recorded with the dump.
 fn comparison(database: &Database) -> String {
     let query = |(query, text): (&String, &String)| {
         let (shown, expected) = (literal(query), literal(text));

@@ -1,10 +1,10 @@
-//! PostgreSQL: loads each database under a temporary name, compares it, and then renames it and the one that
-//! it replaces.
+//! PostgreSQL: loads each database under a temporary name, verifies it, and then swaps it with the existing
+//! database by renaming both.
 //!
-//! Until the last step, no existing data is changed, and that step is one transaction: a load that fails or
-//! is interrupted leaves the old database in use. No database waits for another, nor for the roles: those
-//! that are missing although it needs them are created without a password. The temporary name of a complete
-//! database contains its snapshot, so that the next attempt finds it and continues.
+//! No existing data is changed until the last step, which is a single transaction, so a failed or interrupted
+//! load leaves the old database in use. A database is restored even if other databases or the roles fail: any
+//! missing role that it needs is created without a password. The temporary name of a fully loaded database
+//! includes the snapshot id, so the next attempt can find it and resume.
 //!
 //! The databases `postgres` and `template1` are the exception, because every server has them: they are filled
 //! in place, each in one transaction.
@@ -16,7 +16,7 @@ use crate::system::database::postgres::roles::{KEPT, literal};
 use crate::system::database::postgres::{TABLES, conninfo};
 use crate::system::database::restore::{Restore, RestoreError, Stages, WITHOUT_SPACES, wrong};
 
-/// The database that always exists, and that this connects to.
+/// The maintenance database, which always exists and is used for connecting.
 const COMMON: &str = "postgres";
 
 /// True for a database that every server has.
@@ -24,7 +24,7 @@ pub fn is_common(name: &str) -> bool {
     [COMMON, "template1"].contains(&name)
 }
 
-/// Creates those of the roles on standard input that are missing, because they could not be restored.
+/// Creates any role named on standard input that is missing because it could not be restored.
 const ROLES: &str = r#"
 make_roles() {
   awk -v q="'" '$0 != "PUBLIC" && !index($0, q) && !seen[$0]++ {
@@ -32,8 +32,9 @@ make_roles() {
   }' | "$@"
 }"#;
 
-/// Reads from the dump on standard input how its database is created, with its owner, settings and rights,
-/// but under another name: `$1`, in quotes. `pg_restore` itself can only use the original name.
+/// Extracts, from the dump on standard input, the statements that create the database with its owner,
+/// settings and privileges. Substitutes the quoted name `$1`, because `pg_restore` can only use the original
+/// name.
 const DESCRIBE: &str = r#"
 name=$1 restore=$2 spaces=$3
 shift 3
@@ -57,18 +58,18 @@ statements=$(printf '%s\n' "$schema" | NAME="$name" SPACES="$spaces" awk '
   { print }')
 "#;
 
-/// Creates the database.
+/// Creates the database by running the statements from `DESCRIBE`.
 const CREATE: &str = r#"
 case $statements in
   *"CREATE DATABASE $name WITH "*) printf '%s\n' "$statements" | "$@" ;;
   *) echo 'the dump does not say how its database is created' >&2; exit 1 ;;
 esac"#;
 
-/// Gives an existing database the owner, settings and rights.
+/// Applies the dump's owner, settings and privileges to an existing database.
 const SETTINGS: &str = r#"
 printf '%s\n' "$statements" | sed '/^CREATE DATABASE /d' | "$@""#;
 
-/// Fails with the warnings about existing roles that differ from the file on standard input.
+/// Runs the roles file on standard input. Fails and prints the warnings if existing roles differ.
 const KEPT_ROLES: &str = r#"
 mark=$1
 shift
@@ -79,8 +80,8 @@ case $said in *"$mark"*) printf '%s\n' "$said" | sed 's/^psql:.* WARNING:  //' >
 const OWNERS: &str = r#"
 sed -n "s/^SELECT 'CREATE TABLESPACE .* OWNER \([^ ]*\) LOCATION .*/\1/p" | make_roles "$@""#;
 
-/// Makes the directories of tablespaces that are missing, for the account `$1`, if this user may. The server
-/// itself says what is wrong with them.
+/// Creates missing tablespace directories, owned by `$1`, where permitted. Errors are ignored, because the
+/// server reports any problem with the directories.
 const DIRECTORIES: &str = r#"
 sed -n "s/^SELECT 'CREATE TABLESPACE .* LOCATION ''\(\/.*\)'';' WHERE NOT EXISTS .*/\1/p" |
 while IFS= read -r place; do
@@ -94,7 +95,7 @@ text=$1
 shift
 "$@" || { echo "$text" >&2; exit 1; }"#;
 
-/// Renames databases. Clients are disconnected first; if they reconnect before it is done, it is tried again.
+/// Disconnects clients and renames the databases. Retries if a client reconnects before the rename.
 const PLACE: &str = r#"
 statements=$1
 shift
@@ -105,7 +106,7 @@ done
 printf '%s\n' "$said" >&2
 exit 1"#;
 
-/// Drops the subscriptions of a database, and leaves it. Begins with the end of a connection's description.
+/// Drops a database's subscriptions and disconnects. The leading quotes close a `\connect` string.
 const UNSUBSCRIBE: &str = r#"'"
 SELECT format('ALTER SUBSCRIPTION %I DISABLE', subname),
   format('ALTER SUBSCRIPTION %I SET (slot_name = NONE)', subname), format('DROP SUBSCRIPTION %I', subname)
@@ -141,7 +142,7 @@ impl Restore<'_> {
             places.push(self.postgres_place(stage, &last));
             places.extend(self.target.resumes.then(|| self.postgres_rows(file)).flatten());
         }
-        // All are loaded first, so that an interrupted load continues with what it has.
+        // Load all databases before renaming any, so that an interrupted run can reuse what it has loaded.
         let loads = ids(&actions);
         actions.extend(places.into_iter().map(|place| Action { after: loads.clone(), ..place }));
         for file in dumps.iter().filter(|file| is_common(&file.subject)) {
@@ -160,13 +161,13 @@ impl Restore<'_> {
             actions.push(Action { after: ids(&actions), ..load });
             actions.extend(self.postgres_compare(name, name, &id));
         }
-        // It comes last, because a plan may end with the first failure.
+        // The check of existing roles comes last, because a plan may stop at the first failure.
         let before = ids(&actions);
         actions.extend(self.postgres_kept().map(|kept| Action { after: before, ..kept }));
         Ok(actions)
     }
 
-    /// Runs `script` on what the dump `file` says of its database, for the database `name`.
+    /// Runs `script` on the database definition in the dump `file`, with the database renamed to `name`.
     fn described(&self, script: &str, name: &str, file: &AttachedFile, spaces: Option<&str>) -> CommandLine {
         let restore = self.target.command("pg_restore", []).argv.remove(0);
         let words = [&quoted(name), restore.as_str(), spaces.unwrap_or_default()];
@@ -181,7 +182,7 @@ impl Restore<'_> {
         target.flags(&[("--host", place), ("--port", &target.port), ("--username", &target.user)])
     }
 
-    /// `psql` on `database`, which stops at the first error.
+    /// A `psql` command that connects to `database` and stops at the first error.
     fn psql(&self, database: &str) -> CommandLine {
         let server = self.postgres_server();
         let name = format!("--dbname={}", conninfo(database));
@@ -207,8 +208,8 @@ impl Restore<'_> {
         command
     }
 
-    /// The action that loads the database `name`. `commands` gets the option that leaves out tablespaces
-    /// where they cannot be created, and in a rehearsal: their directories belong to the machine's server.
+    /// The action that loads the database `name`. `commands` is passed `--no-tablespaces` if the tablespaces
+    /// could not be created, and in a rehearsal, where their directories belong to the machine's real server.
     fn loading(&self, name: &str, commands: impl Fn(Option<&str>) -> Vec<CommandLine>) -> Action {
         let (option, is_ours) = (Some("--no-tablespaces"), self.target.is_ours);
         let fallback = self.files("tablespaces").next().filter(|_| !is_ours).map(|_| Fallback {
@@ -233,7 +234,7 @@ impl Restore<'_> {
         CommandLine { user: psql.user, env: psql.env, ..self.target.script(script, &words) }
     }
 
-    /// Checks that nothing is in the way.
+    /// Checks that the server responds and, unless replacing or resuming, that the databases do not exist.
     fn postgres_begin(&self, stages: &[Stages]) -> Action {
         let mut commands = Vec::new();
         let names = stages.iter().map(|stage| literal(&stage.name)).collect::<Vec<_>>().join(", ");
@@ -287,7 +288,7 @@ impl Restore<'_> {
         let rename = format!("ALTER DATABASE {} RENAME TO {};\n", quoted(loading), quoted(loaded));
         let load = self.loading(name, |spaces| {
             vec![
-                // What an earlier attempt left, of this snapshot or another.
+                // Drop the leftovers of earlier attempts, whichever snapshot they came from.
                 self.drop_others(prefix, ""),
                 self.described(CREATE, loading, file, spaces),
                 self.pg_restore(loading, &["--exit-on-error"], file, spaces),
@@ -300,16 +301,16 @@ impl Restore<'_> {
         Action { check: Some(check), ..load }
     }
 
-    /// Compares the database `at` with the facts that the dump records for `name`.
+    /// Compares the database `at` with the results that the dump records for `name`.
     fn postgres_compare(&self, name: &str, at: &str, needs: &str) -> Option<Action> {
         let mut database = self.expectations(name)?.clone();
         if is_common(at) {
-            // It was filled in place, so it may contain more tables.
+            // This database was loaded in place, so it may contain additional tables.
             database.expect.remove(TABLES);
         }
         let comparison = comparison(&database);
         let command = if self.target.resumes && !is_common(at) {
-            // An interrupted run may have given it its name.
+            // An interrupted run may already have given the database its final name.
             self.psql(COMMON).reads(format!(
                 "SELECT datname AS place FROM {} ORDER BY datname = {} LIMIT 1 \\gset\n\
                  \\connect :\"place\"\n{comparison}",
@@ -327,7 +328,7 @@ impl Restore<'_> {
         let names = [&stage.name, &stage.loaded, &stage.old].map(|name| literal(name)).join(", ");
         let all = format!("(VALUES ({names})) AS its(name, loaded, old)");
         let is_there = |column: &str| format!("EXISTS (SELECT FROM pg_database WHERE datname = {column})");
-        // Where the loaded one is gone, an earlier attempt has renamed it.
+        // If the loaded database is gone, an earlier attempt has already renamed it.
         let (loaded, name) = (is_there("loaded"), is_there("name"));
         let aside = if self.target.replace {
             format!(
@@ -349,9 +350,9 @@ impl Restore<'_> {
         self.action(&format!("place:{}", stage.name), title, &[last], commands)
     }
 
-    /// Drops the databases whose names are `prefix` and something that begins with `rest`. Subscriptions
-    /// would prevent it, so they go first; their slots at the publisher stay, because the database that takes
-    /// the place has subscriptions of the same names.
+    /// Drops the databases whose names start with `prefix` followed by `rest`. Their subscriptions would
+    /// block the drop, so those are removed first. The slots on the publisher are kept, because the
+    /// replacement database has subscriptions with the same names.
     fn drop_others(&self, prefix: &str, rest: &str) -> CommandLine {
         let connect = conninfo(prefix).replace('"', "\"\"");
         let connect = connect.strip_suffix('\'').unwrap_or(&connect);
@@ -370,7 +371,7 @@ impl Restore<'_> {
     }
 }
 
-/// The end of a query for those of the databases `names` that exist.
+/// The part of a query after `FROM` that selects the existing databases among `names`.
 fn one_of(names: &[&str]) -> String {
     let names: Vec<String> = names.iter().map(|name| literal(name)).collect();
     format!("pg_database WHERE datname IN ({})", names.join(", "))
@@ -381,9 +382,9 @@ fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
-/// Fails, and lists all differences from the facts recorded in the dump.
+/// SQL that fails, listing all differences, if the data does not match the dump's recorded results.
 fn comparison(database: &Database) -> String {
-    // The dump's own settings may allow too little time.
+    // The restored database's own `statement_timeout` may be too short.
     let mut script = String::from(
         "SET statement_timeout = 0;\nDO $lifeboat$ DECLARE found text; differing text := ''; BEGIN\n",
     );

@@ -1,7 +1,7 @@
-//! Compares every row of a database in use with its dump, after an interruption: programs may have changed it
-//! since it was loaded.
+//! After an interruption, compares every row of a live database with its dump, because applications may have
+//! changed the database since it was loaded.
 //!
-//! Both are compared as text: the dump as it is, and a new dump.
+//! The stored dump is compared, as text, with a fresh dump.
 
 use crate::repo::attachment::AttachedFile;
 use crate::system::action::{Action, CommandLine};
@@ -12,8 +12,9 @@ use crate::system::database::spec::Engine;
 /// PostgreSQL before this version wrote floating-point numbers differently.
 const POSTGRES_EXACT: u32 = 12;
 
-/// Compares the output of `$1` for the dump on standard input with that of the remaining command. Rows are
-/// those between `COPY` and `\.`; values of sequences and large objects are calls.
+/// Converts the dump on standard input to SQL with `$1`, and compares that with the remaining command's
+/// output. Only data is compared: the rows between `COPY` and `\.`, and the calls that restore sequences and
+/// large objects.
 const POSTGRES_ROWS: &str = r#"
 restore=$1
 shift
@@ -27,8 +28,8 @@ there=$({ "$@" || echo 'SELECT pg_catalog.setval'; } | rows)
 echo 'the data differ from the dump: its rows are others' >&2
 exit 1"#;
 
-/// Compares the dump on standard input with the output of a command. Some versions write each row on a line
-/// of its own, others many on one.
+/// Compares the dump on standard input with the output of a command. Rows are split first, because some
+/// versions write one row per line and others write many.
 const MYSQL_ROWS: &str = r#"
 rows() {
   sed -n -e 's/^INSERT [^(]*\(([^)]*) VALUES *\)\{0,1\}//' -e '/^(/! d' -e 's/[,;]$//' \
@@ -56,7 +57,7 @@ impl Restore<'_> {
 
     pub(super) fn mysql_rows(&self, file: &AttachedFile, stage: &Stages) -> Action {
         let mut client = self.mysql_client(None);
-        // The client's own options are no longer those of the dump program.
+        // Remove the client-only options, which the dump program does not accept.
         client.argv.retain(|word| !["--batch", "--raw", "--skip-column-names"].contains(&word.as_str()));
         let program = if self.engine == Engine::Mysql { "mysqldump" } else { "mariadb-dump" };
         client.argv[0] = self.target.command(program, []).argv.remove(0);
@@ -69,7 +70,7 @@ impl Restore<'_> {
         self.rows(file, MYSQL_ROWS, &words, client)
     }
 
-    /// The action that runs `script` as `account` does.
+    /// The action that runs `script` with the user and environment of `account`.
     fn rows(&self, file: &AttachedFile, script: &str, words: &[String], account: CommandLine) -> Action {
         let words: Vec<&str> = words.iter().map(String::as_str).collect();
         let mut command = self.target.script(script, &words);

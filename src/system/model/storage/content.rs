@@ -1,4 +1,4 @@
-//! The content of a device: a partition table, a header of RAID, LUKS or LVM, a file system, swap.
+//! The content of a device: a partition table, a RAID, LUKS or LVM header, a file system, or swap.
 
 use std::collections::BTreeMap;
 
@@ -7,13 +7,13 @@ use serde::{Deserialize, Serialize};
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(tag = "type", rename_all = "kebab-case")]
 pub enum Content {
-    /// Partitions, whose parent is this device.
+    /// A partition table. Each partition is a child of this device.
     PartitionTable(PartitionTable),
-    /// A member of an array, whose parent is this device.
+    /// A RAID member. The array is a child of this device.
     RaidMember {
         array: String,
     },
-    /// A LUKS header. If the container was open, its inside is another device, with this one as its parent.
+    /// A LUKS header. If the container was open, the decrypted mapping is a child of this device.
     Luks(Luks),
     PhysicalVolume(PhysicalVolume),
     FileSystem(FileSystem),
@@ -31,11 +31,11 @@ pub enum Content {
 pub struct PartitionTable {
     /// `gpt` or `dos`.
     pub label: String,
-    /// The disk's GUID (small letters), or a DOS table's `0x…`.
+    /// The disk's GUID in lower case, or a DOS table's `0x…` id.
     pub uuid: Option<String>,
-    /// Bytes of the sectors in which the table counts.
+    /// The sector size that the table uses.
     pub sector_bytes: u32,
-    /// The first sector that partitions may use, of a GPT.
+    /// The first usable sector (GPT only).
     pub first_sector: Option<u64>,
     pub last_sector: Option<u64>,
     /// Number of entries in the table, if it is not the usual 128.
@@ -58,13 +58,13 @@ pub struct Luks {
     /// Cipher and mode, such as `aes-xts-plain64`.
     pub cipher: Option<String>,
     pub key_bits: Option<u32>,
-    /// Bytes of a sector of the encryption (512 for LUKS 1).
+    /// The encryption sector size (512 for LUKS 1).
     pub sector_bytes: Option<u32>,
     pub data_offset_bytes: Option<u64>,
-    /// Hash of the key's digest, such as `sha256`.
+    /// The hash algorithm of the key digest, such as `sha256`.
     pub hash: Option<String>,
     pub slots: Vec<LuksSlot>,
-    /// Types of its tokens, such as `systemd-tpm2` or `clevis`.
+    /// Token types, such as `systemd-tpm2` or `clevis`.
     pub tokens: Vec<String>,
     /// Path of the saved header below the state's directory, if the user agreed to keep it.
     pub header_file: Option<String>,
@@ -83,11 +83,11 @@ pub struct LuksSlot {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct PhysicalVolume {
-    /// Its UUID as LVM spells it.
+    /// The UUID in LVM's format.
     pub uuid: String,
-    /// Its group; `None` if it has none.
+    /// The volume group, if any.
     pub group: Option<String>,
-    /// Where its first extent begins.
+    /// The offset of the first extent.
     pub data_offset_bytes: u64,
     /// The size that the group can use.
     pub size_bytes: u64,
@@ -98,12 +98,12 @@ pub struct PhysicalVolume {
 #[serde(default)]
 pub struct VolumeGroup {
     pub name: String,
-    /// Its UUID as LVM spells it.
+    /// The UUID in LVM's format.
     pub uuid: String,
     pub extent_bytes: u64,
     pub size_bytes: u64,
     pub free_bytes: u64,
-    /// Keys of the devices that are its physical volumes.
+    /// Device keys of the group's physical volumes.
     pub devices: Vec<String>,
     pub tags: Vec<String>,
     /// The file that `vgcfgbackup` wrote, for `vgcfgrestore`.
@@ -115,12 +115,12 @@ pub struct VolumeGroup {
 pub struct FileSystem {
     /// `ext4`, `xfs`, `btrfs`, `vfat`…
     pub fs_type: String,
-    /// Its UUID as `blkid` prints it (`1234-ABCD` for FAT).
+    /// The UUID as `blkid` prints it (`1234-ABCD` for FAT).
     pub uuid: Option<String>,
     pub label: Option<String>,
-    /// Bytes of a block; of a cluster for FAT.
+    /// The block size, or the cluster size for FAT.
     pub block_bytes: Option<u32>,
-    /// Its length, which may be less than its device's.
+    /// The file system's size, which may be less than the device's.
     pub size_bytes: Option<u64>,
     /// Used bytes at the time of the capture; `None` if it was not mounted.
     pub used_bytes: Option<u64>,
@@ -131,7 +131,7 @@ pub struct FileSystem {
     pub features: Vec<String>,
     /// Further options for `mkfs`: `inode_bytes`, `reserved_blocks`, `fat_bits`…
     pub options: BTreeMap<String, String>,
-    /// btrfs: its subvolumes, each after the one that holds it.
+    /// btrfs only: the subvolumes, parents first.
     pub subvolumes: Vec<Subvolume>,
     /// btrfs: profiles by kind (`data`, `metadata`, `system`).
     pub profiles: BTreeMap<String, String>,
@@ -141,7 +141,7 @@ pub struct FileSystem {
 #[serde(default)]
 pub struct Subvolume {
     pub id: u64,
-    /// Its path from the top of the file system.
+    /// The path from the root of the file system.
     pub path: String,
     /// True for the subvolume that is mounted by default.
     pub is_default: bool,

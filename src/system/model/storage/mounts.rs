@@ -1,4 +1,4 @@
-//! Mounts, opened containers and swap, with the files that configure them.
+//! Mounts, opened LUKS containers and swap, with the files that configure them.
 
 use serde::{Deserialize, Serialize};
 
@@ -6,9 +6,9 @@ use serde::{Deserialize, Serialize};
 #[serde(default)]
 pub struct Mount {
     pub target: String,
-    /// The source, as the kernel has it: `/dev/sda1`, `server:/export`, `tmpfs`.
+    /// The source, as the kernel reports it: `/dev/sda1`, `server:/export`, `tmpfs`.
     pub source: String,
-    /// Key of the device, if it is in the state.
+    /// The key of the device, if it was captured.
     pub device: Option<String>,
     /// The part of the file system that is mounted, such as a btrfs subvolume; `/` for all of it.
     pub fs_root: String,
@@ -27,11 +27,11 @@ pub struct FstabEntry {
     pub target: String,
     pub fs_type: String,
     pub options: Vec<String>,
-    /// The fifth field.
+    /// The fifth field, used by dump(8).
     pub dump: u32,
-    /// The sixth field: the order of checks.
+    /// The sixth field: the fsck order.
     pub pass: u32,
-    /// Key of the device for `source`, if it is in the state.
+    /// The key of the `source` device, if it was captured.
     pub device: Option<String>,
 }
 
@@ -45,7 +45,7 @@ pub struct CrypttabEntry {
     /// The path of the key file, never its contents; `none` asks for a passphrase.
     pub key_file: String,
     pub options: Vec<String>,
-    /// Key of the device for `source`, if it is in the state.
+    /// The key of the `source` device, if it was captured.
     pub device: Option<String>,
 }
 
@@ -53,9 +53,9 @@ pub struct CrypttabEntry {
 #[serde(default)]
 pub struct Swap {
     pub name: String,
-    /// Key of the device, if it is in the state.
+    /// The key of the device, if it was captured.
     pub device: Option<String>,
-    /// True if it is a file in a file system.
+    /// True for a swap file, false for a swap device.
     pub is_file: bool,
     pub size_bytes: u64,
     pub priority: i32,

@@ -1,7 +1,7 @@
 //! Users and groups: creates missing ones, and updates existing ones.
 //!
-//! Missing accounts are created before packages are installed. Existing ones are updated afterwards, because
-//! their shell may come from a package, and the administrator must be able to log in at any time between.
+//! Missing accounts are created before packages are installed. Existing accounts are updated afterwards,
+//! because their shell may come from a package, and the administrator must be able to log in throughout.
 
 use std::collections::BTreeMap;
 
@@ -15,8 +15,8 @@ use crate::system::rebuild::converge::{Converge, chain};
 const PASSWORDS: &str = "awk -F: -v names=\" $0 \" \
     'index(names, \" \" $1 \" \") && $2 ~ /^\\$/ { print $1 \":\" $2 }' | chpasswd --encrypted";
 
-/// Changes the user `$0` with the following options, one after another: a shell only if it exists, a home
-/// directory only while the user has no processes (status 8 of usermod).
+/// Applies usermod options to the user `$0`, one at a time. Skips a shell that does not exist, and skips the
+/// home directory if the user has running processes (usermod status 8).
 const SETTLE: &str = r#"
 while [ $# -gt 0 ]; do
     if [ "$1" = -s ] && [ -n "$2" ] && ! [ -x "$2" ]; then
@@ -119,7 +119,7 @@ fn other_number(what: &str, name: &str, old: u32, here: u32) -> String {
     )
 }
 
-/// Creates missing users; returns their number.
+/// Creates missing users and returns how many there are.
 fn users(asked: &Converge<'_>, made: &mut Made) -> usize {
     let (old, new) = (&asked.captured.accounts, &asked.here.accounts);
     let taken: BTreeMap<u32, &str> = new.users.iter().map(|user| (user.uid, user.name.as_str())).collect();
@@ -166,20 +166,20 @@ fn user_made(asked: &Converge<'_>, user: &User, keeps_number: bool) -> CommandLi
     for (key, days) in ageing.into_iter().filter_map(|(key, days)| Some((key, days?))) {
         words.extend(["-K".to_owned(), format!("{key}={days}")]);
     }
-    // Its home directory is restored with the files.
+    // `-M`: the home directory is restored with the files.
     let fixed = ["-M", "-N", "-g", &group, "-d", &user.home, "-s", &user.shell, "-c", &user.gecos];
     words.extend(fixed.map(str::to_owned));
     asked.script(script, words)
 }
 
-/// The text that locks the account, written literally: it is not a secret. `!` is the default of the tools.
+/// The `-p` option for a lock marker such as `*`, which is not a secret. Omitted for the default, `!`.
 fn closed(hash: Option<&Sensitive>) -> Option<[&str; 2]> {
     let hash = hash?.expose()?;
     let is_closed = !hash.is_empty() && hash != "!" && hash.chars().all(|c| "*!".contains(c));
     is_closed.then_some(["-p", hash])
 }
 
-/// Adds missing members to groups. Others stay: this machine's administrator may be one of them.
+/// Adds missing members to groups. Extra members are kept, as they may include the administrator.
 fn members(asked: &Converge<'_>, made: &mut Made) {
     for group in &asked.captured.accounts.groups {
         let here = asked.here.accounts.groups.iter().find(|one| one.name == group.name);
@@ -197,11 +197,12 @@ fn members(asked: &Converge<'_>, made: &mut Made) {
     }
 }
 
-/// Accounts that had a password and have none here. An existing one may be all that the administrator has.
+/// Accounts that had a password but have none here. Existing passwords are kept, because they may be the
+/// administrator's only way in.
 fn opened<'a>(asked: &Converge<'a>) -> Vec<&'a str> {
     let here = &asked.here.accounts.users;
     let is_open = |name: &str| here.iter().any(|one| one.name == name && one.password == Password::Set);
-    // An unreadable hash is looked up in the captured file.
+    // If the capture could not read a hash, it is looked up in the snapshot's `/etc/shadow`.
     let had = asked.captured.accounts.users.iter().filter(|user| {
         let is_new = !here.iter().any(|one| one.name == user.name);
         user.password == Password::Set || (user.password == Password::Unknown && is_new)

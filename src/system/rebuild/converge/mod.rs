@@ -1,11 +1,11 @@
-//! Adapts a running, freshly installed machine to a captured one: the actions that add everything missing.
+//! Plans the actions that bring a running, freshly installed machine in line with a captured machine.
 //!
 //! Nothing is removed. Packages, users, groups and members that the captured machine did not have are kept
-//! and listed; if packages conflict with captured ones, the installation stops. User and group numbers are
-//! kept if they are free; otherwise the account gets another one, and files follow its name. Accounts are
-//! created first, so that packages find them with the captured numbers instead of creating their own.
-//! Existing accounts are updated after packages, which provide shells. Password hashes go directly from the
-//! snapshot to `chpasswd`, and are in no plan. A newer package is kept, unless the captured one was held.
+//! and listed; if such packages conflict with captured ones, the installation stops. Accounts keep their
+//! captured ids where those are free; otherwise they get new ids, and file ownership is matched by name.
+//! Accounts are created first, so that packages do not create them with different ids. Existing accounts are
+//! updated after packages, which provide shells. Password hashes go directly from the snapshot to `chpasswd`
+//! and never appear in a plan. A newer package is kept, unless the captured version was held.
 
 mod accounts;
 mod packages;
@@ -52,7 +52,7 @@ impl Converge<'_> {
         self.inside(fixed.into_iter().chain(arguments))
     }
 
-    /// Checks names, which go into command lines: one that looks like an option is not from a capture.
+    /// Validates names used in command lines. A genuine capture has no name that looks like an option.
     fn check_names(&self) -> Result<(), RebuildError> {
         let hostile = |what, name: &str| Err(RebuildError::Hostile { what, name: name.to_owned() });
         let is_plain = |name: &str| {
@@ -118,7 +118,7 @@ fn literal(path: &str) -> String {
     path.chars().flat_map(|c| special(c).then_some('\\').into_iter().chain([c])).collect()
 }
 
-/// Adds repeatable actions of one stage, each after the one before, the first after the existing ones.
+/// Returns a closure that appends repeatable actions to `stage`, each depending on its predecessor.
 fn chain(rebuild: &mut Rebuild, stage: Stage) -> impl FnMut(&str, &str, Operation) + '_ {
     let last = rebuild.actions.iter().rfind(|action| action.stage == stage);
     let mut before: Option<String> = last.map(|action| action.id.clone());

@@ -1,4 +1,4 @@
-//! Packages: repositories, missing or older packages, and their marks.
+//! Restores package repositories, installs missing or outdated packages, and sets their apt marks.
 
 use std::borrow::Borrow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -8,7 +8,7 @@ use crate::system::model::packages::{Package, PackageManager, PackageStatus};
 use crate::system::rebuild::bare_metal::Rebuild;
 use crate::system::rebuild::converge::{Converge, chain, literal};
 
-/// Most packages that a warning names.
+/// Maximum number of packages named in a warning.
 const NAMED_MAX: usize = 10;
 
 /// Installs the packages on standard input, one name and version per line, with `held` if exactly that
@@ -84,7 +84,7 @@ dnf install -y -q "$@" || exit
 [ -z "$gone" ] || { echo "not to be had from any repository:$gone" >&2; exit 1; }
 "#;
 
-/// A mark, and the test for packages that have it.
+/// An `apt-mark` state, with a predicate for the packages that have it.
 type Mark = (&'static str, fn(&Package) -> bool);
 /// Name and architecture: a program may be installed for several architectures.
 type Key<'a> = (&'a str, &'a str);
@@ -147,7 +147,7 @@ pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
     }
 }
 
-/// A few packages by name, or many by their number.
+/// Lists the packages by name, or just counts them if there are many.
 fn folded(packages: &[impl Borrow<str>]) -> String {
     match packages.len() {
         ..=NAMED_MAX => packages.join(", "),
@@ -155,8 +155,9 @@ fn folded(packages: &[impl Borrow<str>]) -> String {
     }
 }
 
-/// The package's name for apt and dnf. For a name alone, dpkg would answer for all architectures. Those for
-/// all architectures need no suffix, nor do those for the native one on a machine of another kind.
+/// The package name to pass to apt or dnf. For dpkg it includes the architecture, because a bare name matches
+/// every architecture. The suffix is omitted for `all` packages, and for native packages if this machine's
+/// architecture differs.
 fn name(asked: &Converge<'_>, package: &Package) -> String {
     let (old, new) = (&asked.captured.packages, &asked.here.packages);
     let known = &package.architecture;
@@ -169,7 +170,7 @@ fn name(asked: &Converge<'_>, package: &Package) -> String {
     }
 }
 
-/// A title, and commands that install missing packages and, with apt, those in another version.
+/// The title and commands for installing missing packages and, with apt, correcting versions.
 fn install(
     asked: &Converge<'_>,
     here: &BTreeMap<Key<'_>, &Package>,
@@ -202,7 +203,7 @@ fn install(
     Some((title, commands))
 }
 
-/// Commands that update the package lists for foreign architectures.
+/// Commands that add missing foreign architectures and update apt's package lists.
 fn lists_renewed(asked: &Converge<'_>) -> Vec<CommandLine> {
     let (old, new) = (&asked.captured.packages, &asked.here.packages);
     let lacking = old.foreign_architectures.iter().filter(|one| !new.foreign_architectures.contains(one));
@@ -222,7 +223,7 @@ fn marked(
     wanted.iter().filter(|one| what(one) && !has_it(one)).map(|one| name(asked, one)).collect()
 }
 
-/// The files that configure repositories, and the keys for them.
+/// The repository configuration files and their signing keys.
 fn sources<'a>(asked: &Converge<'a>) -> Vec<&'a String> {
     let old = &asked.captured.packages;
     let mut sources: Vec<&String> = old.repositories.iter().map(|repository| &repository.file).collect();
