@@ -66,8 +66,7 @@ fn brief(command: clap::Command) -> clap::Command {
 /// Parses with only the subcommand that the arguments appear to name. Building every subcommand and its help
 /// takes several times as long as the rest of start-up.
 fn parse_named(typed: &[OsString]) -> Result<Cli, clap::Error> {
-    let all = Cli::command();
-    let named = typed.iter().skip(1).find_map(|word| all.find_subcommand(word)).cloned();
+    let named = typed.iter().skip(1).find_map(|word| Command::definition(word.to_str()?));
     let root =
         clap::Command::new("lifeboat").version(env!("CARGO_PKG_VERSION")).disable_help_subcommand(true);
     let mut matches = GlobalArgs::augment_args(root).subcommands(named).try_get_matches_from(typed)?;
@@ -85,9 +84,30 @@ pub fn parse(typed: Vec<OsString>) -> Result<Cli, clap::Error> {
     Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut parser))
 }
 
-/// Every command. Its help text and options are in its own `Args`.
-#[derive(Debug, Subcommand)]
-pub enum Command {
+/// Defines the enum of all commands, with a way to build the parser of just one.
+macro_rules! commands {
+    ($($(#[doc = $help:literal])? $name:ident($arguments:ty) $(: $group:ident)?,)*) => {
+        /// Every command. Its help text and options are in its own `Args`.
+        #[derive(Debug, Subcommand)]
+        pub enum Command {
+            $($(#[doc = $help])? $(#[command($group)])? $name($arguments),)*
+        }
+
+        impl Command {
+            fn definition(name: &str) -> Option<clap::Command> {
+                $(if name == stringify!($name).to_ascii_lowercase() {
+                    let augment = commands!(@augment $arguments $(, $group)?);
+                    return Some(augment(clap::Command::new(name.to_owned())));
+                })*
+                None
+            }
+        }
+    };
+    (@augment $arguments:ty) => { <$arguments>::augment_args };
+    (@augment $arguments:ty, subcommand) => { <$arguments>::augment_subcommands };
+}
+
+commands! {
     Setup(Box<commands::setup::Args>),
     Init(commands::init::Args),
     Backup(Box<commands::backup::Args>),
@@ -100,8 +120,7 @@ pub enum Command {
     Stats(commands::stats::Args),
     Restore(Box<commands::restore::Args>),
     /// List the database dumps of a snapshot, and load them
-    #[command(subcommand)]
-    Database(commands::database::Command),
+    Database(commands::database::Command): subcommand,
     Check(commands::check::Args),
     Forget(Box<commands::forget::Args>),
     Protect(commands::protect::Args),
@@ -111,50 +130,37 @@ pub enum Command {
     Copy(Box<commands::copy::Args>),
     Rewrite(commands::rewrite::Args),
     /// Manage the keys that open the repository
-    #[command(subcommand)]
-    Key(commands::key::Command),
+    Key(commands::key::Command): subcommand,
     /// Test a repository's store, and print the rights that a role needs there
-    #[command(subcommand)]
-    Store(commands::store::Command),
+    Store(commands::store::Command): subcommand,
     /// Manage the replicas of a repository on several stores
-    #[command(subcommand)]
-    Replica(commands::replica::Command),
+    Replica(commands::replica::Command): subcommand,
     /// Keep the objects that snapshots need locked (S3 Object Lock), and report those that are not
-    #[command(subcommand)]
-    Lock(commands::lock::Command),
+    Lock(commands::lock::Command): subcommand,
     Recover(commands::recover::Args),
     Bootstrap(commands::bootstrap::Args),
     /// Make a recovery kit for starting on an empty machine, and test it
-    #[command(subcommand)]
-    Kit(commands::kit::Command),
+    Kit(commands::kit::Command): subcommand,
     /// Send notifications, and see who acknowledged them
-    #[command(subcommand)]
-    Notify(commands::notify::Command),
+    Notify(commands::notify::Command): subcommand,
     Watch(commands::watch::Args),
     Status(commands::status::Args),
     /// Report the state of all backups to Prometheus, Nagios or Zabbix
-    #[command(subcommand)]
-    Monitor(commands::monitor::Command),
+    Monitor(commands::monitor::Command): subcommand,
     /// Run a recovery step by step, with approvals and a journal
-    #[command(subcommand)]
-    Runbook(commands::runbook::Command),
+    Runbook(commands::runbook::Command): subcommand,
     /// Examine a machine: disks, boot loader, packages, services, accounts
-    #[command(subcommand)]
-    System(commands::system::Command),
+    System(commands::system::Command): subcommand,
     /// Check the configuration file, and store a copy in the repository
-    #[command(subcommand)]
-    Config(commands::config::Command),
+    Config(commands::config::Command): subcommand,
     /// Plan restores: build, review and apply them step by step
-    #[command(subcommand)]
-    Plan(commands::plan::Command),
+    Plan(commands::plan::Command): subcommand,
     Drill(Box<commands::drill::Args>),
     Rescue(commands::rescue::Args),
     /// Run backups, checks and drills automatically
-    #[command(subcommand)]
-    Schedule(commands::schedule::Command),
+    Schedule(commands::schedule::Command): subcommand,
     /// Rehearse restores in a CI system
-    #[command(subcommand)]
-    Ci(commands::ci::Command),
+    Ci(commands::ci::Command): subcommand,
     Help(commands::help::Args),
     Completions(commands::completions::Args),
     Man(commands::man::Args),

@@ -29,7 +29,8 @@ use crate::store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::sys::clock::SystemClock;
-use crate::sys::file::read_bounded;
+use crate::sys::file::{create_private_dir, read_bounded};
+use crate::sys::lock::{Lock, LockError, holder};
 use crate::sys::meta::owners::Owners;
 use crate::sys::{process, terminal};
 use crate::text::{escape, format};
@@ -224,6 +225,22 @@ pub fn changing(
         context.output.warning(&text);
     }
     Ok(repository)
+}
+
+/// Keeps this user's other processes from writing epoch records, on a store without conditional writes: there
+/// both would believe that they had written the same record.
+pub fn lock_epochs(repository: &Repository) -> Result<Option<Lock>, Failure> {
+    if repository.config().has_exclusive_create() {
+        return Ok(None);
+    }
+    create_private_dir(&repository.state_dir())?;
+    Lock::acquire(&repository.state_dir().join("epochs.lock")).map(Some).map_err(|error| match error {
+        LockError::Busy { pid, .. } => {
+            let text = format!("{} is already pruning this repository or removing a key", holder(pid));
+            Failure::new(ErrorKind::Busy, text).hint("try again when it has finished")
+        }
+        LockError::Sys(error) => error.into(),
+    })
 }
 
 /// Opens the repository `choice`, with its local files in `paths`.

@@ -184,3 +184,19 @@ fn the_golden_repository_is_made_anew_where_that_is_asked_for() {
     assert!(copied.unwrap().success());
     fs::write(told, text).unwrap();
 }
+
+#[test]
+fn the_script_restores_a_protected_snapshot_that_another_machine_forgot() {
+    if !has_tools() {
+        return;
+    }
+    let world = World::new();
+    world.json(&["backup", "identity", "--json"]);
+    world.json(&["protect", "latest", "--json"]);
+    let hidden: Vec<_> =
+        world.objects("decisions").into_iter().map(|path| (fs::read(&path).unwrap(), path)).collect();
+    fs::remove_dir_all(world.path("repo/decisions")).unwrap();
+    world.json(&["forget", "latest", "--json"]);
+    hidden.iter().for_each(|(bytes, path)| fs::write(path, bytes).unwrap());
+    recover(&world.path("repo"), &world.path("identity"), &world.path("out"));
+}

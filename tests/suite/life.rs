@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use crate::cold::fake::{Conditions, Fake};
 use crate::world::{World, assert_same, files_below, noise, wait_for};
 
 /// Backs `source` up after `change`; the snapshot's id.
@@ -414,4 +415,68 @@ fn a_snapshot_that_was_away_while_its_key_was_removed_waits_for_a_decision() {
         assert_eq!(world.run(words).status, Some(0), "{words:?}");
     }
     assert_eq!(ids(&world), all[1..]);
+}
+
+/// A repository whose largest pack holds the files of `source`, followed by 3 MB that are no longer needed.
+fn wasteful(contents: impl Fn(u64) -> Vec<u8>, level: &str) -> World {
+    let world = World::new();
+    let source = world.path("source");
+    fs::create_dir_all(&source).unwrap();
+    (1..4).for_each(|number| fs::write(source.join(number.to_string()), contents(number)).unwrap());
+    fs::write(source.join("waste"), noise(3_000_000, 9)).unwrap();
+    world.json(&["backup", "source", "--compression", level, "--json"]);
+    fs::remove_file(source.join("waste")).unwrap();
+    world.json(&["backup", "source", "--json"]);
+    world.json(&["forget", "--keep-last", "1", "--force", "--json"]);
+    world
+}
+
+#[test]
+fn repacking_keeps_the_compression_of_blocks_that_are_needed_whole() {
+    let words: Vec<Vec<u8>> = (0..256).map(|seed| noise(5 + seed as usize % 9, seed + 100)).collect();
+    let world = wasteful(
+        |seed| noise(500_000, seed).iter().flat_map(|at| words[usize::from(*at)].clone()).collect(),
+        "16",
+    );
+    let needed = repository_bytes(&world) - 3_000_000;
+    assert_ne!(world.json(&["prune", "--max-unused", "0%", "--json"])["packs_repacked"], 0);
+    assert!(repository_bytes(&world) < needed * 108 / 100, "{} for {needed}", repository_bytes(&world));
+    assert_eq!(world.restore(&world.path("source"), "out", &[]).status, Some(0));
+    assert_same(&world.path("source"), &world.path("out"));
+}
+
+#[test]
+fn a_damaged_pack_is_neither_copied_nor_deleted_by_repacking() {
+    let world = wasteful(|seed| noise(5_000_000, seed), "3");
+    let packs = files_below(&world.path("repo/packs"));
+    let pack = packs.iter().max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap();
+    let intact = fs::read(pack).unwrap();
+    let mut damaged = intact.clone();
+    damaged.iter_mut().skip(9_000_000).step_by(1_000_000).for_each(|byte| *byte ^= 1);
+    fs::write(pack, damaged).unwrap();
+    assert_eq!(world.run(&["prune", "--max-unused", "0%"]).status, Some(4));
+    assert!(packs.iter().all(|pack| pack.exists()));
+    fs::write(pack, intact).unwrap();
+    world.json(&["prune", "--max-unused", "0%", "--json"]);
+    assert!(repository_bytes(&world) < 16_000_000, "the packs of the failed run are gone too");
+    assert_eq!(world.run(&["check", "--read-data"]).status, Some(0));
+}
+
+#[test]
+fn a_machine_prunes_only_once_at_a_time_on_a_store_without_conditional_writes() {
+    let (world, fake) = (World::new(), Fake::new());
+    fake.treat_conditions(Conditions::Ignored);
+    let run = |words: &[&str]| {
+        let mut command = world.command(words);
+        command
+            .args(["--repo", &format!("s3://{}", fake.url())])
+            .env("LIFEBOAT_PASSPHRASE", "a long enough passphrase");
+        command.env_remove("LIFEBOAT_IDENTITY_FILE").env("LIFEBOAT_STATE_DIR", world.path("its"));
+        command.env("AWS_ACCESS_KEY_ID", "id").env("AWS_SECRET_ACCESS_KEY", "secret");
+        crate::program::finish(command).status
+    };
+    assert_eq!([run(&["init"]), run(&["prune"])], [Some(0); 2]);
+    let lock = files_below(&world.path("its")).into_iter().find(|path| path.ends_with("epochs.lock"));
+    let _held = lifeboat::sys::lock::Lock::acquire(&lock.unwrap()).unwrap();
+    assert_eq!([run(&["prune"]), run(&["prune", "--dry-run"])], [Some(11), Some(0)]);
 }

@@ -44,7 +44,7 @@ pub enum Command {
     })]
     Add(AddArgs),
 
-    /// Remove a key: it no longer opens the repository, and its future signatures are invalid
+    /// Remove a key: it no longer opens the repository, and its future snapshots are invalid
     ///
     /// Its existing snapshots stay; forget those that you do not trust. Backups no longer rely on data that
     /// it stored, and store that data again, unless `lifeboat check --read-data` has verified it. The former

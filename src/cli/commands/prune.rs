@@ -114,7 +114,8 @@ fn collected(
     open: impl FnOnce() -> Result<Repository, Failure>,
 ) -> CommandResult {
     let activity = Activity::of_repository("prune", &context.repository(None)?);
-    let work = |activity: &mut Activity| collect_in(context, &open()?, args, &mut activity.figures);
+    let work =
+        |activity: &mut Activity| collect_in(context, &open()?.remembering(), args, &mut activity.figures);
     if args.dry_run { work(&mut activity.clone()) } else { notifying::reported(context, activity, work) }
 }
 
@@ -124,6 +125,7 @@ fn collect_in(
     args: &Args,
     figures: &mut Figures,
 ) -> CommandResult {
+    let _lock = if args.dry_run { None } else { opening::lock_epochs(repository)? };
     let revoked = || if args.delete_revoked { Ok(()) } else { refuse_revoked(repository) };
     let (revoked, empty) = repository.client().beside(revoked, || refuse_without_snapshots(repository));
     empty.and(revoked)?;

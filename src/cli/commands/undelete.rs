@@ -14,6 +14,7 @@ use crate::repo::revoke;
 use crate::repo::snapshot::{self, Snapshot};
 use crate::repo::visible::{Return, Visibility};
 use crate::sys::clock::SystemClock;
+use crate::sys::process;
 use crate::text::format;
 use crate::text::table::Table;
 
@@ -73,7 +74,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let ids: Vec<SnapshotId> = chosen.iter().map(|snapshot| snapshot.id).collect();
     decide(client, keyring, visibility.decisions.undo(Deed::Forget, &ids), SystemClock.now())?;
     if chosen.iter().any(|one| visibility.can_admit(one)) {
-        revoke::admit(&repository, &chosen, SystemClock.now())?;
+        let _lock = opening::lock_epochs(&repository)?;
+        revoke::admit(&repository, &chosen, &process::host_name(), SystemClock.now())?;
     }
     // Check again after storing the decision: only now is it known whether a prune got there first.
     let now = Visibility::read(client, keyring)?;

@@ -108,7 +108,7 @@ fn needed_packs(
     interrupt: &Interrupt,
 ) -> Result<Option<HashSet<PackName>>, CollectError> {
     let revoked = visibility.epoch.revoked.iter().map(|key| key.0).collect();
-    let choice = Choice { condemned: avoided, doomed: &HashSet::new(), revoked };
+    let choice = Choice { condemned: avoided, doomed: &HashSet::new(), revoked, earlier: None };
     match mark(survey, snapshots, &choice, &Silent, interrupt) {
         Ok(marked) => Ok(Some(marked.needed.into_keys().collect())),
         Err(error) if error.kind() == ErrorKind::Damage => Ok(None),

@@ -56,6 +56,11 @@ impl PackWriter {
         self.plain.len() >= limits::PACK_TARGET_BYTES || self.chunk_count >= limits::PACK_MAX_CHUNKS / 16
     }
 
+    /// Total size of the frames added so far.
+    pub fn frame_bytes(&self) -> usize {
+        self.plain.len()
+    }
+
     pub fn is_empty(&self) -> bool {
         self.directory.blocks.is_empty()
     }

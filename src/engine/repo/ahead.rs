@@ -12,11 +12,10 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::{Bytes, BytesMut};
 
-use crate::base::ids::{ChunkId, ChunkKind, PackName};
-use crate::base::{limits, recycle};
-use crate::compress::Decompressor;
+use crate::base::ids::{ChunkKind, PackName};
+use crate::base::limits;
 use crate::crypto::sealed::{SEALED_HEADER_MAX, expected_sealed_range};
-use crate::index::rows::{Location, PackRow};
+use crate::index::rows::PackRow;
 use crate::pack::reader::PackReader;
 use crate::repo::copies::slice;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
@@ -77,11 +76,6 @@ impl IndexedRepository {
     /// Announces that all trees of a snapshot will be read: packs of trees are fetched whole if they fit.
     pub fn expect_all_trees(&self) {
         self.ahead.wants_all.store(true, Ordering::Relaxed);
-    }
-
-    /// Shares the read-ahead cache of `other`, which is safe because packs never change.
-    pub fn share_trees(&mut self, other: &Self) {
-        self.ahead = Arc::clone(&other.ahead);
     }
 
     /// Whether to fetch the whole pack at once. This pays off because the root tree is stored last.
@@ -154,32 +148,6 @@ impl IndexedRepository {
         *beginning = longer.freeze();
         self.ahead.grow(more.len());
         slice(&key, &beginning, range)
-    }
-
-    /// Reads and verifies `chunks`, which must be in one pack and in pack order. Uses one request and
-    /// bypasses the block cache. Falls back to [`Self::read_chunk`] on failure.
-    pub fn read_together(&self, chunks: &[(ChunkId, Location)]) -> Result<Vec<Bytes>, ReadError> {
-        match self.try_together(chunks) {
-            Some(read) => Ok(read),
-            None => chunks.iter().map(|(id, place)| self.read_chunk(place.kind, id)).collect(),
-        }
-    }
-
-    fn try_together(&self, chunks: &[(ChunkId, Location)]) -> Option<Vec<Bytes>> {
-        let (first, last) = (&chunks.first()?.1, &chunks.last()?.1);
-        let span = u64::from(first.block_offset)..u64::from(last.block_offset) + u64::from(last.frame_len);
-        let plain = recycle::into_bytes(self.read_plain(&first.pack, first.kind, first.pack_len, span).ok()?);
-        let (mut decompressor, mut read) = (Decompressor::new().ok()?, Vec::new());
-        for same in chunks.chunk_by(|(_, one), (_, next)| one.block_offset == next.block_offset) {
-            let Location { block_offset, frame_len, raw_len, .. } = same[0].1;
-            let frame = plain.get(block_offset.checked_sub(first.block_offset)? as usize..)?;
-            let block = decompressor.decompress(frame.get(..frame_len as usize)?, raw_len as usize).ok()?;
-            for (id, place) in same {
-                let chunk = block.get(place.offset as usize..)?.get(..place.len as usize)?;
-                read.push(self.verify(place.kind, id, chunk).then(|| Bytes::copy_from_slice(chunk))?);
-            }
-        }
-        Some(read)
     }
 
     /// Discards the cached data of a pack that failed verification.

@@ -126,6 +126,10 @@ impl Repository {
 
     /// A clone that caches small objects; see [`Client::remembering`].
     pub fn remembering(&self) -> Self {
+        // Without exclusive create, another machine may overwrite an epoch record.
+        if !self.config.has_exclusive_create() {
+            return self.clone();
+        }
         Self { client: self.client.remembering(), ..self.clone() }
     }
 

@@ -86,7 +86,7 @@ pub struct IndexedRepository {
     meta_key: Secret32,
     readers: Mutex<HashMap<PackName, Arc<PackReader>>>,
     blocks: Mutex<BlockCache>,
-    pub(super) ahead: Arc<ReadAhead>,
+    pub(super) ahead: ReadAhead,
     /// The last pack that was damaged in one replica and intact in another.
     rescued: Mutex<Option<(PackName, Bytes)>>,
     /// The most recently salvaged block.
@@ -117,7 +117,7 @@ impl IndexedRepository {
         let (data_key, meta_key) = (key(ChunkKind::Data), key(ChunkKind::Meta));
         let (readers, blocks) = (Mutex::default(), Mutex::default());
         let (rescued, rescuing, salvaged) = (Mutex::default(), Mutex::default(), Mutex::default());
-        let (ahead, searched) = (Arc::default(), Mutex::default());
+        let (ahead, searched) = (ReadAhead::default(), Mutex::default());
         Self {
             repository,
             index,
@@ -367,6 +367,11 @@ impl IndexedRepository {
         let block = Bytes::from(block);
         self.keep(key, &block);
         Ok(block)
+    }
+
+    /// Frees the cached blocks.
+    pub fn release_blocks(&self) {
+        *self.blocks.lock().unwrap_or_else(PoisonError::into_inner) = BlockCache::default();
     }
 
     pub(super) fn keep(&self, key: (PackName, u32), block: &Bytes) {

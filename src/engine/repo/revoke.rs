@@ -1,4 +1,4 @@
-//! Revokes keys, so that their future signatures are invalid.
+//! Revokes keys, so that their future snapshots are invalid.
 //!
 //! That takes two epoch records. After the first, no backup by these keys is acknowledged. Every backup
 //! acknowledged earlier is stored by then, so a listing finds it. The second record revokes the keys, and its
@@ -30,8 +30,8 @@ pub enum RevokeError {
     Snapshots(#[from] SnapshotError),
     /// A collection is running, and the store lacks the exclusive create needed to race with it.
     #[error(
-        "{machine} is collecting garbage, and the store cannot coordinate two machines; run it again when \
-        that has finished"
+        "{machine} is collecting garbage, and the store cannot coordinate two machines; run `lifeboat prune` \
+         there, and try again when it has finished"
     )]
     Busy { machine: String },
     #[error(
@@ -95,11 +95,18 @@ pub fn revoke(
 
 /// Accepts snapshots signed by a removed key, once the user vouches for them: they may have been unreadable
 /// or on an offline replica when the key was removed. Snapshots from before the `settled` epoch stay void.
-pub fn admit(repository: &Repository, snapshots: &[&Snapshot], now: Timestamp) -> Result<(), RevokeError> {
+pub fn admit(
+    repository: &Repository,
+    snapshots: &[&Snapshot],
+    machine: &str,
+    now: Timestamp,
+) -> Result<(), RevokeError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     for _ in 0..ATTEMPTS_MAX {
         let newest = epoch_store::newest(client, keyring)?;
-        if !repository.config().has_exclusive_create() && newest.epoch.next_step() != Step::Condemn {
+        // An unfinished prune waits for this decision, so the machine that prunes must be able to make it.
+        let is_safe = repository.config().has_exclusive_create() || newest.epoch.host == machine;
+        if !is_safe && newest.epoch.next_step() != Step::Condemn {
             return Err(RevokeError::Busy { machine: newest.epoch.host });
         }
         let in_time = snapshots.iter().filter(|one| one.epoch >= newest.epoch.settled).map(|one| one.id);

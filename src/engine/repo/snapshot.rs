@@ -1,7 +1,7 @@
 //! Snapshots: the records of backups. A backup commits only by creating its snapshot.
 
 use std::cell::Cell;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::error::Error as _;
 
 use bytes::Bytes;
@@ -370,9 +370,22 @@ pub fn list_with_revoked(
 
 /// All stored snapshots, including forgotten and void ones; damaged ones at the end.
 pub fn list_all(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotError> {
+    list_again(client, keyring, Vec::new())
+}
+
+/// Like [`list_all`], but reuses the intact records of an `earlier` listing that are still stored.
+pub fn list_again(
+    client: &Client,
+    keyring: &Keyring,
+    earlier: Vec<Listed>,
+) -> Result<Vec<Listed>, SnapshotError> {
     keyring.meta_identities("listing snapshots")?;
+    let intact = earlier.into_iter().filter(|entry| entry.snapshot.is_ok());
+    let mut earlier: HashMap<String, Listed> =
+        intact.map(|entry| (snapshot_key(&entry.host, &entry.id), entry)).collect();
     let mut listed = Vec::new();
-    let objects = objects(client.list("snapshots/").map_err(SnapshotError::Store)?);
+    let mut objects = objects(client.list("snapshots/").map_err(SnapshotError::Store)?);
+    objects.retain(|(key, ..)| earlier.remove(key.as_str()).map(|entry| listed.push(entry)).is_none());
     let read = parallel::map(client.at_once(objects.len()).max(READERS), &objects, |(key, host, id)| {
         read_object(client, keyring, key, host, id)
     });

@@ -10,6 +10,8 @@
 
 mod left_out;
 
+use std::io::BufRead as _;
+
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 use serde::{Deserialize, Serialize};
@@ -238,6 +240,17 @@ pub fn decode_directory(tree: &[u8]) -> Result<(Vec<Entry>, LeftOut), TreeError>
         entries.push(entry);
     }
     Ok((entries, left_out))
+}
+
+/// The lines of a tree that hold entries, with their numbers for [`decode_entry`].
+pub fn entry_lines(tree: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
+    let mut rest = tree;
+    // `skip_until` searches a word at a time, which `split_inclusive` does not.
+    let lines = std::iter::from_fn(move || {
+        let line = rest;
+        rest.skip_until(b'\n').ok().filter(|len| *len > 0).map(|len| &line[..len])
+    });
+    (1..).zip(lines).skip(usize::from(tree.starts_with(left_out::MARK)))
 }
 
 /// True if `line` is in this hard link group. A file name cannot match, because its quotes are escaped.

@@ -153,6 +153,13 @@ fn deleting_is_repeatable(client: &Client) {
     assert!(client.list("").expect("a listing").is_empty(), "what is deleted is not listed");
     client.create(&key, body("2")).expect("a deleted key is free again");
     assert_eq!(read(client, &key), body("2"));
+    let [other, kept, missing] = ["index/d", "packs/00/e", "packs/01/d"].map(self::key);
+    for key in [&other, &kept] {
+        client.create(key, body("3")).expect("creating a new object");
+    }
+    client.delete_all(&[key, missing, other]).expect("deleting several");
+    let left: Vec<Key> = client.list("").expect("a listing").into_iter().map(|meta| meta.key).collect();
+    assert_eq!(left, [kept], "a batch deletes exactly its keys");
 }
 
 fn background_creates_arrive(client: &Client) {

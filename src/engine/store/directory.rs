@@ -6,7 +6,7 @@
 //! group-writable, the group gets access too. Nothing beneath the root is trusted, so links are never
 //! followed.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::fs::{DirBuilder, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::ops::Range;
@@ -366,17 +366,28 @@ impl BlockingStore for DirectoryStore {
     }
 
     fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
-        let deleted = self.0.place(key).and_then(|(folder, name)| {
-            folder.unlink(name)?;
-            folder.sync()
-        });
-        match deleted.map_err(|error| error.source) {
+        self.delete_batch_now(std::slice::from_ref(key))
+    }
+
+    fn delete_batch_now(&self, keys: &[Key]) -> Result<(), StoreError> {
+        let was_there = |key: &Key, result: SysResult<()>| match result.map_err(|error| error.source) {
             Err(error) => match error.raw_os_error().map(Errno::from_raw_os_error) {
                 // Nothing to delete. A directory does not count as an object.
-                Some(Errno::NOENT | Errno::NOTDIR | Errno::ISDIR) => Ok(()),
+                Some(Errno::NOENT | Errno::NOTDIR | Errno::ISDIR) => Ok(false),
                 _ => Err(self.0.error(key.as_str(), "delete", error)),
             },
-            Ok(()) => Ok(()),
+            Ok(()) => Ok(true),
+        };
+        let mut changed = HashMap::new();
+        for key in keys {
+            if was_there(key, self.0.place(key).and_then(|(folder, name)| folder.unlink(name)))? {
+                changed.insert(key.split().0, key);
+            }
         }
+        // Syncing last lets the file system commit all deletions together.
+        for (path, key) in changed {
+            was_there(key, self.0.folder(path).and_then(|folder| folder.sync()))?;
+        }
+        Ok(())
     }
 }

@@ -54,6 +54,9 @@ use crate::store::s3::S3Store;
 use crate::store::tuning::{Tuning, wrap};
 use crate::store::vault::Vault;
 
+/// S3 accepts 1,000 keys, but some servers delete them one by one before they answer.
+pub const DELETE_BATCH_MAX: usize = 250;
+
 pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 'a>>;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -112,6 +115,12 @@ pub trait Store: Send + Sync + fmt::Debug {
     /// Removes the object; also `Ok` if there is none.
     fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()>;
 
+    /// Removes up to [`DELETE_BATCH_MAX`] objects; `None` if that is no faster than removing each. After an
+    /// error, any of them may remain.
+    fn delete_batch<'a>(&'a self, _keys: &'a [Key]) -> Option<StoreFuture<'a, ()>> {
+        None
+    }
+
     /// The blocking interface, if the store has one: threads that may block use it and need no runtime.
     fn blocking(&self) -> Option<&dyn BlockingStore> {
         None
@@ -144,6 +153,9 @@ pub trait BlockingStore: Send + Sync + fmt::Debug {
     fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError>;
     fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError>;
     fn delete_now(&self, key: &Key) -> Result<(), StoreError>;
+    fn delete_batch_now(&self, keys: &[Key]) -> Result<(), StoreError> {
+        keys.iter().try_for_each(|key| self.delete_now(key))
+    }
 }
 
 impl<B: BlockingStore + Clone + 'static> Store for B {

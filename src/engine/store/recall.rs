@@ -13,28 +13,35 @@ use crate::store::key::Key;
 const MAX_BYTES: usize = 32 << 20;
 
 #[derive(Clone, Debug, Default)]
-pub struct Recall(Arc<Mutex<HashMap<Key, Bytes>>>);
+pub struct Recall(Arc<Mutex<Known>>);
+
+#[derive(Debug, Default)]
+struct Known {
+    objects: HashMap<Key, Bytes>,
+    bytes: usize,
+}
 
 impl Client {
     /// A client whose `get_verified` caches small objects.
     pub fn remembering(&self) -> Client {
         let mut client = self.clone();
-        client.recall = Some(Recall::default());
+        client.recall.get_or_insert_default();
         client
     }
 
     /// The object `key`, if it is cached.
     pub fn recall(&self, key: &Key) -> Option<Bytes> {
         let Recall(known) = self.recall.as_ref()?;
-        known.lock().unwrap_or_else(PoisonError::into_inner).get(key).cloned()
+        known.lock().unwrap_or_else(PoisonError::into_inner).objects.get(key).cloned()
     }
 
     /// Caches a verified `body`, if this client has a cache with enough room.
     pub fn remember(&self, key: &Key, body: &Bytes) {
         let Some(Recall(known)) = &self.recall else { return };
         let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
-        if known.values().map(Bytes::len).sum::<usize>() + body.len() <= MAX_BYTES {
-            known.insert(key.clone(), body.clone());
+        if known.bytes + body.len() <= MAX_BYTES {
+            known.bytes += body.len();
+            known.objects.insert(key.clone(), body.clone());
         }
     }
 }

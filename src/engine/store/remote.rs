@@ -416,6 +416,12 @@ impl Store for RemoteStore {
     fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
         self.repeat(self.task(Action::Delete, key, 0), nothing, move || self.inner.delete(key))
     }
+
+    /// Not retried: the caller falls back to single deletions, which are.
+    fn delete_batch<'a>(&'a self, keys: &'a [Key]) -> Option<StoreFuture<'a, ()>> {
+        let (task, deleting) = (self.task(Action::Delete, "objects", 0), self.inner.delete_batch(keys)?);
+        Some(Box::pin(async move { self.attempt(&task, &self.tries(), deleting, nothing).await }))
+    }
 }
 
 #[cfg(test)]

@@ -93,6 +93,7 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
         for name in &names {
             keys.insert(certificate_of(client, &repository.config().public, name)?.public_key);
         }
+        let _lock = opening::lock_epochs(&repository)?;
         snapshots = revoke(client, keyring, repository.config(), &keys, SystemClock.now())?;
     }
     let mut removed: Vec<String> = Vec::new();
@@ -127,7 +128,8 @@ fn consequences(snapshots: usize) -> String {
             format!("; {count} that it made until now stay: forget those that you do not trust")
         }
     };
-    format!("its future signatures are invalid{stay}\nif it was stolen: lifeboat key rotate\n")
+    let advice = "if it was stolen, revoke its access to the store too, and run: lifeboat key rotate";
+    format!("snapshots that it signs from now on are invalid{stay}\n{advice}\n")
 }
 
 /// `lifeboat key rotate`: new keys for everything that is stored from now on.

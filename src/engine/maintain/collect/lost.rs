@@ -7,6 +7,7 @@ use crate::base::ids::ObjectHash;
 use crate::maintain::check::chains::gaps;
 use crate::maintain::collect::error::CollectError;
 use crate::pack::reader::pack_key;
+use crate::repo::chain::Head;
 use crate::repo::open::{Repository, Survey};
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::{Listed, Snapshot, host_for_key, snapshot_key};
@@ -39,7 +40,12 @@ pub fn refuse(
         let known = damage::load(repository);
         lost.retain(|one| !known.has_accepted(one, &BTreeSet::new()));
     }
-    lost.extend(chain::lost(repository.client(), repository.keyring(), &repository.history_dir()));
+    let history = repository.history_dir();
+    let is_listed =
+        |(host, head): &(String, Head)| listed.iter().any(|entry| entry.id == head.id && entry.host == *host);
+    if !chain::remembered(&history).iter().all(is_listed) {
+        lost.extend(chain::lost(repository.client(), repository.keyring(), &history));
+    }
     if lost.is_empty() { Ok(()) } else { Err(CollectError::Lost { count: lost.len() }) }
 }
 

@@ -87,7 +87,7 @@ impl Marked {
     }
 }
 
-/// Packs that get special treatment.
+/// The inputs of a marking, other than the snapshots and the index.
 #[derive(Debug)]
 pub struct Choice<'a> {
     /// These are not chosen if there is another place.
@@ -96,6 +96,8 @@ pub struct Choice<'a> {
     pub doomed: &'a HashSet<PackName>,
     /// Keys whose packs never replace those of others.
     pub revoked: HashSet<[u8; 32]>,
+    /// An earlier marking of the same snapshots, which saves reading their trees again.
+    pub earlier: Option<&'a Marked>,
 }
 
 /// Finds the packs that `snapshots` need.
@@ -107,9 +109,20 @@ pub fn mark(
     interrupt: &Interrupt,
 ) -> Result<Marked, CollectError> {
     let index = survey.indexed.index();
-    let places = index.all_places().map_err(OpenError::Index)?;
-    let walk = Walk::new(survey, snapshots, choice, places, (monitor, interrupt));
-    let mut needed = walk.run()?;
+    let begin = || {
+        let places = index.all_places().map_err(OpenError::Index)?;
+        Ok::<_, CollectError>(Walk::new(survey, snapshots, choice, places, (monitor, interrupt)))
+    };
+    let mut walk = begin()?;
+    let mut needed = match choice.earlier.map(|earlier| walk.repeat(earlier)) {
+        Some(Some(needed)) => needed,
+        // A chunk has vanished since; only the trees tell which file it belongs to.
+        Some(None) => {
+            walk = begin()?;
+            walk.run()?
+        }
+        None => walk.run()?,
+    };
     let trust = Trust { doubted: index.doubted(), revoked: choice.revoked.clone() };
     if walk.has_several() {
         walk.choose(&trust, &mut needed)?;

@@ -5,6 +5,7 @@
 //! run, on any machine. Each step reads the repository again, and writes the next record only if nobody else
 //! has done so in the meantime.
 
+mod copier;
 pub mod error;
 pub(super) mod lost;
 pub mod mark;
@@ -30,7 +31,7 @@ use crate::pack::reader::pack_name;
 use crate::repo::epoch::{Epoch, ListName, Step};
 use crate::repo::epoch_store::{self, EpochError, Newest};
 use crate::repo::open::{Repository, Survey};
-use crate::repo::snapshot::{self, Snapshot};
+use crate::repo::snapshot::{self, Listed, Snapshot};
 use crate::repo::visible::Visibility;
 
 #[derive(Clone, Copy)]
@@ -64,12 +65,7 @@ pub fn collect(context: Context<'_>, options: CollectOptions) -> Result<CollectR
     let role = if options.repack.is_some() { Role::Restorer } else { Role::Maintainer };
     context.repository.keyring().need(role, "collecting garbage")?;
     let begun = context.clock.elapsed();
-    // Where another machine can write the same record, each look has to be a new one.
-    let repository = if context.repository.config().has_exclusive_create() {
-        context.repository.remembering()
-    } else {
-        context.repository.clone()
-    };
+    let repository = context.repository.remembering();
     let context = Context { repository: &repository, ..context };
     let mut run = Run {
         context,
@@ -78,6 +74,7 @@ pub fn collect(context: Context<'_>, options: CollectOptions) -> Result<CollectR
         newest: None,
         condemned: None,
         vouched: HashSet::new(),
+        listed: Vec::new(),
         report: CollectReport::default(),
     };
     let mut has_begun = false;
@@ -137,6 +134,8 @@ struct Run<'a> {
     condemned: Option<(u64, Vec<SnapshotId>)>,
     /// Packs that a restorer and others have published.
     vouched: HashSet<PackName>,
+    /// The last listing of snapshots, so that no record is read twice.
+    listed: Vec<Listed>,
     report: CollectReport,
 }
 
@@ -202,7 +201,7 @@ impl Run<'_> {
     }
 
     /// The valid snapshots, from a new listing.
-    fn live(&self) -> Result<Live, CollectError> {
+    fn live(&mut self) -> Result<Live, CollectError> {
         let repository = self.context.repository;
         let (client, keyring) = (repository.client(), repository.keyring());
         let visibility = Visibility::read(client, keyring)?;
@@ -210,41 +209,41 @@ impl Run<'_> {
             return Err(CollectError::Decision { key: key.to_string(), what: what.clone() });
         }
         let (mut snapshots, mut forgotten) = (Vec::new(), Vec::new());
-        let listed =
-            snapshot::list_all(client, keyring).map_err(|error| CollectError::Snapshots(Box::new(error)))?;
+        let listed = snapshot::list_again(client, keyring, std::mem::take(&mut self.listed))
+            .map_err(|error| CollectError::Snapshots(Box::new(error)))?;
         lost::refuse(repository, &listed, &visibility)?;
         let stored = listed.len();
         for entry in listed {
             match entry.snapshot {
-                Ok(snapshot) if visibility.shows(&snapshot) => snapshots.push(snapshot),
-                Ok(snapshot) => forgotten.extend(visibility.counts(&snapshot).then_some(snapshot)),
+                Ok(ref snapshot) if visibility.shows(snapshot) => snapshots.push(snapshot.clone()),
+                Ok(ref snapshot) => forgotten.extend(visibility.counts(snapshot).then(|| snapshot.clone())),
                 Err(_) if visibility.decisions.is_forgotten(&entry.id) => {}
                 Err(source) => return Err(CollectError::Snapshot { id: entry.id, source: Box::new(source) }),
             }
+            self.listed.push(entry);
         }
         snapshots.sort_unstable_by_key(|snapshot| snapshot.id);
         Ok(Live { visibility, hidden: stored - snapshots.len(), snapshots, forgotten })
     }
 
-    /// Determines the packs that the snapshots in `live` need. Trees that `before` has read are not reread.
+    /// Determines the packs that the snapshots in `live` need.
     fn mark(
         &mut self,
         live: &Live,
         condemned: &HashSet<PackName>,
         doomed: &HashSet<PackName>,
-        before: Option<&Survey>,
+        earlier: Option<&Marked>,
     ) -> Result<(Survey, Marked), CollectError> {
         let Context { repository, monitor, interrupt, .. } = self.context;
         monitor.event(Event::Stage("finding out what is needed"));
         // The index is read after the snapshots were listed, so it contains everything that they need.
-        let mut survey = repository.clone().survey(doomed)?;
-        before.into_iter().for_each(|before| survey.indexed.share_trees(&before.indexed));
+        let survey = repository.clone().survey(doomed)?;
         survey.indexed.index().revoke(live.visibility.epoch.revoked.iter().map(|key| key.0));
         if let Some(damaged) = survey.indexed.index().damaged().first() {
             return Err(CollectError::Segment { name: damaged.name, what: damaged.error.to_string() });
         }
         let revoked = live.visibility.epoch.revoked.iter().map(|key| key.0).collect();
-        let choice = Choice { condemned, doomed, revoked };
+        let choice = Choice { condemned, doomed, revoked, earlier };
         let marked = mark(&survey, &live.snapshots, &choice, monitor, interrupt)?;
         self.vouched = survey.indexed.index().vouched();
         Ok((survey, marked))
@@ -282,7 +281,7 @@ impl Run<'_> {
                 repack::repack(&survey, &marked, &wasteful, self.context.monitor, self.context.interrupt)?;
                 self.report.packs_repacked += wasteful.len() as u64;
                 // Their chunks are in other packs now, so they are not needed any more.
-                (survey, marked) = self.mark(&live, &wasteful, &HashSet::new(), Some(&survey))?;
+                (survey, marked) = self.mark(&live, &wasteful, &HashSet::new(), Some(&marked))?;
             }
         }
         let stored = &survey.stored;
@@ -302,13 +301,17 @@ impl Run<'_> {
         if unneeded.is_empty() && live.hidden == 0 {
             return Ok(false);
         }
-        let list = epoch_store::write_list(self.context.repository.client(), newest.next, unneeded)?;
-        let epoch = self.successor(newest).condemn(list);
-        if self.write(&epoch)? {
-            *has_begun = true;
-            self.condemned = Some((epoch.number, live.ids()));
-        }
-        Ok(true)
+        let repository = self.context.repository;
+        let write = || {
+            let list = epoch_store::write_list(repository.client(), newest.next, unneeded)?;
+            let epoch = self.successor(newest).condemn(list);
+            if self.write(&epoch)? {
+                *has_begun = true;
+                self.condemned = Some((epoch.number, live.ids()));
+            }
+            Ok(true)
+        };
+        repository.client().beside(|| segments::prefetch(repository), write).1
     }
 
     /// Raises the floor once earlier backups have ended. Safety does not require this wait: a backup that
@@ -362,10 +365,16 @@ impl Run<'_> {
         let doomed = self.packs(newest.epoch.doomed)?;
         let Context { repository, monitor, .. } = self.context;
         monitor.event(Event::Stage("deleting"));
-        self.report.snapshots_deleted += sweep::void_snapshots(&self.context)?;
         let (begun, clock, max) = (self.begun, self.context.clock, self.options.max_time);
         let is_late = || max.is_some_and(|max| clock.elapsed().saturating_sub(begun) >= max);
-        let swept = sweep::packs(&self.context, &doomed, &is_late)?;
+        let listed = std::mem::take(&mut self.listed);
+        // Readers already ignore void snapshots, so the order of the two does not matter.
+        let (swept, void) = repository.client().beside(
+            || sweep::packs(&self.context, &doomed, &is_late),
+            || sweep::void_snapshots(&self.context, listed),
+        );
+        let (swept, (void, ledger)) = (swept?, void?);
+        self.report.snapshots_deleted += void;
         self.report.packs_deleted += swept.deleted;
         self.report.bytes_freed += swept.bytes;
         if swept.left > 0 {
@@ -378,10 +387,6 @@ impl Run<'_> {
             self.report.ending = Ending::IndexLeft;
             return Ok(false);
         }
-        let client = repository.client();
-        let ledger = epoch_store::with_lists(client, repository.keyring(), |epoch| {
-            epoch_store::read_ledger(client, epoch)
-        })?;
         let revoked = &newest.epoch.revoked;
         let needless = Needless { doomed: &doomed, vouched: &self.vouched, revoked };
         self.report.merged(segments::merge(repository, &needless, &ledger)?);

@@ -5,26 +5,13 @@
 //! the new packs are published like any others, and only the marking that follows decides what is deleted.
 
 use std::collections::{HashMap, HashSet};
-use std::sync::{Mutex, PoisonError};
 
-use bytes::Bytes;
-
-use crate::base::ids::{ChunkId, ChunkKind, PackName};
-use crate::base::limits;
+use crate::base::ids::PackName;
 use crate::base::monitor::{Event, Interrupt, Monitor};
-use crate::compress::{CompressError, Compressor};
-use crate::index::rows::{Location, PackRow};
-use crate::index::segment::SegmentRows;
+use crate::maintain::collect::copier::{self, Moved};
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::mark::Marked;
-use crate::maintain::collect::segments;
-use crate::pack::reader::pack_key;
-use crate::pack::writer::PackWriter;
 use crate::repo::open::Survey;
-use crate::store::key::Key;
-use crate::sys::{parallel, process};
-
-const LEVEL: i32 = 3;
 
 #[derive(Clone, Copy, Debug)]
 pub struct RepackLimits {
@@ -65,14 +52,6 @@ pub fn choose(
     chosen
 }
 
-/// One request fetches the blocks that begin within so many bytes.
-const SPAN_BYTES: u32 = 2 << 20;
-/// Plaintext that is read before any of it is written, from a local and from a distant store.
-const BATCH_BYTES: (u64, u64) = (4 << 20, 24 << 20);
-
-/// A chunk that is copied, and its place.
-type Moved = (ChunkId, Location);
-
 /// Copies the needed chunks of the packs `chosen` to new packs, and publishes these.
 pub fn repack(
     survey: &Survey,
@@ -101,96 +80,7 @@ pub fn repack(
     drop(seen);
     monitor.event(Event::Stage("repacking"));
     monitor.event(Event::Total { files: moved.len() as u64, bytes: 0 });
-    let client = survey.indexed.repository().client();
-    let batch_bytes = if client.is_distant() { BATCH_BYTES.1 } else { BATCH_BYTES.0 };
-    let mut writing = Writing { survey, rows: SegmentRows::default() };
-    let idle = Mutex::default();
-    for same in moved.chunk_by(|(_, one), (_, next)| one.kind == next.kind) {
-        let kind = same[0].1.kind;
-        let mut pack = PackWriter::create(kind);
-        for batch in portions(same, batch_bytes, |(_, place)| place.len.into()) {
-            if interrupt.is_set() {
-                return Err(CollectError::Interrupted);
-            }
-            let chunks = read(survey, batch)?;
-            let blocks =
-                portions(&chunks, limits::BLOCK_TARGET_BYTES as u64, |(_, chunk)| chunk.len() as u64);
-            let frames = parallel::try_map(process::cpus(), &blocks, |block| compress(block, &idle));
-            for (block, frame) in blocks.iter().zip(frames.map_err(CollectError::Compress)?) {
-                let rows: Vec<_> = block.iter().map(|(id, chunk)| (*id, chunk.len() as u32)).collect();
-                let bytes: u32 = rows.iter().map(|(_, len)| len).sum();
-                monitor.event(Event::Advance { files: rows.len() as u64, bytes: bytes.into() });
-                pack.push(&frame, bytes, rows);
-                if pack.is_full() {
-                    writing.store(kind, std::mem::replace(&mut pack, PackWriter::create(kind)))?;
-                }
-            }
-        }
-        writing.store(kind, pack)?;
-    }
-    writing.publish()
-}
-
-/// Cuts `items` into portions, each of which ends as soon as it has `bytes`.
-fn portions<T>(items: &[T], bytes: u64, size: impl Fn(&T) -> u64) -> Vec<&[T]> {
-    let mut sum = 0;
-    let is_last = |item: &T| {
-        sum = size(item) + if sum < bytes { sum } else { 0 };
-        sum >= bytes
-    };
-    items.split_inclusive(is_last).collect()
-}
-
-fn read(survey: &Survey, batch: &[Moved]) -> Result<Vec<(ChunkId, Bytes)>, CollectError> {
-    let span = |(_, place): &Moved| (place.pack, place.block_offset / SPAN_BYTES);
-    let spans: Vec<&[Moved]> = batch.chunk_by(|one, next| span(one) == span(next)).collect();
-    let threads = survey.indexed.repository().client().at_once(spans.len()).max(process::cpus());
-    let read = parallel::try_map(threads, &spans, |span| survey.indexed.read_together(span));
-    Ok(batch
-        .iter()
-        .map(|(id, _)| *id)
-        .zip(read.map_err(CollectError::Repack)?.into_iter().flatten())
-        .collect())
-}
-
-/// Compressors are reused: they remember whether searching for matches pays.
-fn compress(block: &[(ChunkId, Bytes)], idle: &Mutex<Vec<Compressor>>) -> Result<Vec<u8>, CompressError> {
-    let parts: Vec<&[u8]> = block.iter().map(|(_, chunk)| &chunk[..]).collect();
-    let mut frame = Vec::new();
-    let idle = || idle.lock().unwrap_or_else(PoisonError::into_inner);
-    let mut compressor = idle().pop().map_or_else(|| Compressor::new(LEVEL), Ok)?;
-    compressor.compress(&parts.concat(), &mut frame)?;
-    idle().push(compressor);
-    Ok(frame)
-}
-
-/// New packs that are not published yet.
-struct Writing<'a> {
-    survey: &'a Survey,
-    rows: SegmentRows,
-}
-
-impl Writing<'_> {
-    fn store(&mut self, kind: ChunkKind, pack: PackWriter) -> Result<(), CollectError> {
-        if pack.is_empty() {
-            return Ok(());
-        }
-        let repository = self.survey.indexed.repository();
-        let sealed = pack.finish(repository.keyring().pack_recipient(kind)).map_err(CollectError::Seal)?;
-        let sealed_len = sealed.body.len() as u64;
-        repository.client().create(&Key::new(pack_key(&sealed.name))?, sealed.body)?;
-        self.rows.add_pack(PackRow { name: sealed.name, kind, sealed_len }, &sealed.directory);
-        if self.rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS { self.publish() } else { Ok(()) }
-    }
-
-    fn publish(&mut self) -> Result<(), CollectError> {
-        let mut rows = std::mem::take(&mut self.rows);
-        if rows.packs.is_empty() {
-            return Ok(());
-        }
-        let repository = self.survey.indexed.repository();
-        segments::write(repository, &mut rows, repository.keyring().certificate(), Vec::new())
-    }
+    copier::copy(survey, &moved, monitor, interrupt)
 }
 
 #[cfg(test)]

@@ -20,13 +20,12 @@ use crate::index::segment::{
     self, Segment, SegmentError, SegmentHeader, SegmentRows, decode_segment, segment_key, segment_name,
 };
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::sweep::delete_all;
 use crate::repo::certificate::{Certificate, SignedCertificate};
 use crate::repo::open::Repository;
 use crate::repo::publisher::{Published, verify_segment};
 use crate::store::key::Key;
 use crate::store::refetch::{Unread, get_verified};
-use crate::sys::parallel;
+use crate::sys::{parallel, process};
 
 /// Segments with fewer chunks are merged when they are old.
 const SMALL_CHUNKS: usize = limits::SEGMENT_TARGET_CHUNKS / 4;
@@ -35,6 +34,8 @@ const SMALL_CHUNKS: usize = limits::SEGMENT_TARGET_CHUNKS / 4;
 const READERS: usize = 32;
 /// Larger ones are read one by one, so that memory stays bounded.
 const SMALL_BYTES: u64 = 1 << 20;
+
+const PREFETCH_BYTES: u64 = 8 << 20;
 
 fn names(repository: &Repository) -> Result<Vec<SegmentName>, CollectError> {
     let listed = repository.client().list("index/")?;
@@ -48,6 +49,25 @@ fn in_groups(repository: &Repository) -> Result<Vec<Vec<SegmentName>>, CollectEr
     let (small, large): (Vec<_>, Vec<_>) = named.partition(|(_, size)| *size <= SMALL_BYTES);
     let groups = small.chunks(READERS).chain(large.chunks(1));
     Ok(groups.map(|group| group.iter().map(|(name, _)| *name).collect()).collect())
+}
+
+/// Fetches small segments from a remote store ahead of [`merge`], which reports any errors.
+pub fn prefetch(repository: &Repository) {
+    let client = repository.client();
+    if !client.is_distant() || !repository.config().has_exclusive_create() {
+        return;
+    }
+    let mut listed = client.list("index/").unwrap_or_default();
+    let mut room = PREFETCH_BYTES;
+    listed.retain(|meta| room.checked_sub(meta.size).map(|left| room = left).is_some());
+    // Leaves a few connections for the epoch records that are written meanwhile.
+    parallel::map(READERS - 4, &listed, |meta| {
+        if client.recall(&meta.key).is_none()
+            && let Ok(body) = client.get_bounded(&meta.key, meta.size)
+        {
+            client.remember(&meta.key, &body);
+        }
+    });
 }
 
 struct Read {
@@ -157,7 +177,9 @@ pub fn merge(
     let mut merged = Merged::default();
     let all = in_groups(repository)?.into_iter().flat_map(|names| {
         let read =
-            parallel::map(repository.client().at_once(names.len()), &names, |name| read(repository, name));
+            parallel::map(repository.client().at_once(names.len()).max(process::cpus()), &names, |name| {
+                read(repository, name)
+            });
         names.into_iter().zip(read)
     });
     for (name, read) in all {
@@ -243,7 +265,7 @@ impl Gathered {
             merged.written += 1;
         }
         let old = self.sources.iter().map(|name| Key::new(segment_key(name)));
-        delete_all(repository.client(), &old.collect::<Result<Vec<Key>, _>>()?)?;
+        repository.client().delete_all(&old.collect::<Result<Vec<Key>, _>>()?)?;
         merged.deleted += self.sources.len() as u64;
         Ok(())
     }

@@ -16,19 +16,12 @@ use crate::pack::reader::pack_name;
 use crate::repo::epoch::Epoch;
 use crate::repo::record;
 use crate::repo::session::{SESSION_CONTEXT, SESSIONS_PREFIX, SessionRecord, parse_session_key};
-use crate::repo::snapshot::{self, object_key};
+use crate::repo::snapshot::{self, Listed, object_key};
 use crate::repo::spare;
 use crate::repo::visible::Visibility;
-use crate::store::ObjectMeta;
-use crate::store::client::Client;
-use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::{DELETE_BATCH_MAX, ObjectMeta};
 use crate::sys::parallel;
-
-/// Deletes `keys`, in any order.
-pub(super) fn delete_all(client: &Client, keys: &[Key]) -> Result<(), StoreError> {
-    parallel::try_map(client.at_once(keys.len()), keys, |key| client.delete(key)).map(drop)
-}
 
 /// The session records among `listed`, each with the key that signed it.
 fn sessions(context: &Context<'_>, listed: Vec<ObjectMeta>) -> Vec<(Key, SessionRecord, PublicKey)> {
@@ -83,13 +76,16 @@ pub fn dead_sessions(context: &Context<'_>, patience: Duration) -> Result<(), Co
     Ok(())
 }
 
-/// Deletes void snapshots, which can never become valid again.
-pub fn void_snapshots(context: &Context<'_>) -> Result<u64, CollectError> {
+/// Deletes void snapshots, which can never become valid again. Returns their number and the ledger.
+pub fn void_snapshots(
+    context: &Context<'_>,
+    earlier: Vec<Listed>,
+) -> Result<(u64, HashSet<SnapshotId>), CollectError> {
     let (client, keyring) = (context.repository.client(), context.repository.keyring());
     let visibility = Visibility::read(client, keyring)?;
     let mut void = Vec::new();
-    for entry in
-        snapshot::list_all(client, keyring).map_err(|error| CollectError::Snapshots(Box::new(error)))?
+    for entry in snapshot::list_again(client, keyring, earlier)
+        .map_err(|error| CollectError::Snapshots(Box::new(error)))?
     {
         let is_void = match &entry.snapshot {
             Ok(snapshot) => !visibility.counts(snapshot),
@@ -100,8 +96,8 @@ pub fn void_snapshots(context: &Context<'_>) -> Result<u64, CollectError> {
             void.push(object_key(&entry.host, &entry.id)?);
         }
     }
-    delete_all(client, &void)?;
-    Ok(void.len() as u64)
+    client.delete_all(&void)?;
+    Ok((void.len() as u64, visibility.ledger))
 }
 
 /// Removes decisions about deleted snapshots.
@@ -139,14 +135,12 @@ pub fn packs(
         Ok(client.list("packs/")?.into_iter().filter(is_doomed).collect())
     };
     let there = stored()?;
-    let delete = |meta: &ObjectMeta| {
-        if is_late() || context.interrupt.is_set() {
-            return Ok(None);
-        }
-        client.delete(&meta.key).map(|()| Some(meta.size))
-    };
-    let deleted = parallel::try_map(client.at_once(there.len()), &there, delete)?;
-    let deleted: Vec<u64> = deleted.into_iter().flatten().collect();
-    let left = if there.is_empty() { 0 } else { stored()?.len() as u64 };
-    Ok(Swept { deleted: deleted.len() as u64, bytes: deleted.iter().sum(), left })
+    let mut swept = Swept::default();
+    for batch in there.chunks(DELETE_BATCH_MAX).take_while(|_| !is_late() && !context.interrupt.is_set()) {
+        client.delete_all(&batch.iter().map(|meta| meta.key.clone()).collect::<Vec<Key>>())?;
+        swept.deleted += batch.len() as u64;
+        swept.bytes += batch.iter().map(|meta| meta.size).sum::<u64>();
+    }
+    swept.left = if there.is_empty() { 0 } else { stored()?.len() as u64 };
+    Ok(swept)
 }

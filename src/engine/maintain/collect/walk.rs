@@ -10,17 +10,19 @@ use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::index::places::{Bits, Place, Places};
 use crate::index::run::Broken;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::mark::{Choice, need};
+use crate::maintain::collect::mark::{Choice, Marked, need};
 use crate::repo::open::Survey;
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::tree::{ChunkList, EntryKind};
+use crate::repo::tree::{self, ChunkList, Entry, EntryKind};
 use crate::sys::{parallel, process};
 
 /// Directories that one thread reads before it starts others.
 const ALONE: usize = 64;
-/// Fewest and most threads that read trees; with a distant store always the most, because they mainly wait.
-const THREADS: (usize, usize) = (4, 32);
+/// Threads that read trees from a remote store, where they mostly wait.
+const REMOTE_THREADS: usize = 32;
+/// Maximum number of tree lines whose hashes are remembered: about 4 MB.
+const LINES_MAX: usize = 200_000;
 
 /// A directory that has not been read yet.
 struct Tree {
@@ -52,6 +54,8 @@ pub(super) struct Walk<'a> {
     has_several: AtomicBool,
     /// Trees and lists of several chunks that have been marked.
     lists: Mutex<HashSet<(EntryKind, [u8; 16])>>,
+    /// Hashes of recently marked tree lines.
+    lines: Mutex<HashSet<[u8; 16]>>,
     work: Mutex<Work>,
     changed: Condvar,
 }
@@ -116,6 +120,7 @@ impl<'a> Walk<'a> {
             several,
             has_several: AtomicBool::new(false),
             lists: Mutex::default(),
+            lines: Mutex::default(),
             work: Mutex::new(Work { todo, busy: 0, needed: HashMap::new(), failure: None }),
             changed: Condvar::new(),
         }
@@ -137,7 +142,7 @@ impl<'a> Walk<'a> {
         self.survey.indexed.expect_all_trees();
         self.read_trees(if is_distant { 0 } else { ALONE });
         if !self.work().todo.is_empty() {
-            let threads = if is_distant { THREADS.1 } else { process::cpus().clamp(THREADS.0, THREADS.1) };
+            let threads = if is_distant { REMOTE_THREADS } else { process::cpus().clamp(2, REMOTE_THREADS) };
             parallel::for_each(
                 threads,
                 threads,
@@ -149,8 +154,19 @@ impl<'a> Walk<'a> {
                 },
             );
         }
+        self.survey.indexed.release_blocks();
         let mut work = self.work();
         work.failure.take().map_or_else(|| Ok(std::mem::take(&mut work.needed)), Err)
+    }
+
+    /// Like [`Self::run`], but takes the needed chunks from an earlier marking of the same snapshots. Returns
+    /// `None` if one of them is no longer stored.
+    pub(super) fn repeat(&self, earlier: &Marked) -> Option<HashMap<PackName, u64>> {
+        let (mut notes, mut is_complete) = (Notes::default(), true);
+        earlier
+            .for_each_needed(&mut |id, place| is_complete &= self.chunk(place.kind, id, &mut notes).is_ok())
+            .ok()?;
+        is_complete.then_some(notes.needed)
     }
 
     /// Reads up to `max` directories; ends early if there are none left, or after a failure.
@@ -201,7 +217,7 @@ impl<'a> Walk<'a> {
         if !self.list(list, notes).map_err(|error| explain(error, snapshot, path))? {
             return Ok(Vec::new());
         }
-        let entries = self.survey.indexed.read_tree(list);
+        let entries = self.new_entries(list);
         let mut below = Vec::new();
         for entry in entries.map_err(|error| explain(error.into(), snapshot, path))? {
             let path_of_entry = || [path.as_slice(), b"/", &entry.name].concat();
@@ -218,6 +234,25 @@ impl<'a> Walk<'a> {
             }
         }
         Ok(below)
+    }
+
+    /// The entries of a directory, without those that were seen recently. Versions of a directory share most
+    /// of their lines, and hashing a line is much cheaper than parsing it and looking up its chunks.
+    fn new_entries(&self, list: &ChunkList) -> Result<Vec<Entry>, ReadError> {
+        let bytes = self.survey.indexed.read_tree_bytes(list)?;
+        let hash = |line| blake3::hash(line).as_bytes().as_chunks::<16>().0[0];
+        let mut lines: Vec<_> =
+            tree::entry_lines(&bytes).map(|(number, line)| (hash(line), number, line)).collect();
+        let mut seen = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
+        if seen.len() > LINES_MAX {
+            seen.clear();
+        }
+        lines.retain(|(hash, ..)| seen.insert(*hash));
+        drop(seen);
+        lines
+            .into_iter()
+            .map(|(_, number, line)| tree::decode_entry(line, number).map_err(ReadError::Tree))
+            .collect()
     }
 
     /// Marks the chunks of a tree; returns true if it has not been read yet.

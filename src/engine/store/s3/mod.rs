@@ -412,6 +412,10 @@ impl Store for S3Store {
     fn delete<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ()> {
         Box::pin(self.delete_now(key))
     }
+
+    fn delete_batch<'a>(&'a self, keys: &'a [Key]) -> Option<StoreFuture<'a, ()>> {
+        Some(Box::pin(self.delete_objects(keys)))
+    }
 }
 
 #[cfg(test)]

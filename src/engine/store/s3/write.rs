@@ -13,7 +13,9 @@ use std::time::Duration;
 
 use aws_sdk_s3::Client;
 use aws_sdk_s3::operation::put_object::PutObjectOutput;
-use aws_sdk_s3::types::{BucketLocationConstraint, CreateBucketConfiguration, StorageClass};
+use aws_sdk_s3::types::{
+    BucketLocationConstraint, CreateBucketConfiguration, Delete, ObjectIdentifier, StorageClass,
+};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
@@ -108,6 +110,17 @@ impl S3Store {
             Ok(Err(error)) => Err(errors::of_sdk(asked, &error)),
             Err(broken) => Err(errors::of_broken(asked, broken, u64::MAX)),
         }
+    }
+
+    /// Deletes `keys` with one request. Fails unless the server confirms every key.
+    pub(super) async fn delete_objects(&self, keys: &[Key]) -> Result<(), StoreError> {
+        let asked = self.asked("objects", "delete");
+        let objects = keys.iter().flat_map(|key| ObjectIdentifier::builder().key(self.path(key)).build());
+        let delete = Delete::builder().set_objects(Some(objects.collect())).build().ok();
+        let request = self.client().await?.delete_objects().bucket(&self.options.bucket).set_delete(delete);
+        let answer = self.answer(asked, request.send()).await?;
+        let is_complete = answer.errors().is_empty() && answer.deleted().len() == keys.len();
+        if is_complete { Ok(()) } else { Err(errors::unsound(asked, "an incomplete deletion")) }
     }
 
     /// Creates the bucket unless it exists.

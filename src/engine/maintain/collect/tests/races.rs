@@ -133,7 +133,8 @@ fn what_was_written_anew_twice_is_not_written_a_third_time() {
     let id_of = |content| chunk_id(&world.keyring().chunk_key(ChunkKind::Data), &bytes_of(content));
     let look = |going: &HashSet<PackName>| -> (Survey, Marked) {
         let survey = repository.clone().survey(&HashSet::new()).unwrap();
-        let choice = Choice { condemned: going, doomed: &HashSet::new(), revoked: HashSet::new() };
+        let choice =
+            Choice { condemned: going, doomed: &HashSet::new(), revoked: HashSet::new(), earlier: None };
         let marked = mark(&survey, std::slice::from_ref(&snapshot), &choice, &Silent, &Interrupt::default());
         (survey, marked.unwrap())
     };

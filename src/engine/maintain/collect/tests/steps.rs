@@ -205,3 +205,18 @@ fn one_machine_alone_collects_where_a_store_cannot_keep_two_apart() {
     assert!(error.to_string().starts_with("here collects garbage"), "{error}");
     world.collect(&world.plain(), IMPATIENT).unwrap();
 }
+
+#[test]
+fn only_the_machine_with_an_unfinished_prune_may_accept_snapshots_without_conditional_writes() {
+    let world = World::new();
+    let repository = world.without_exclusion();
+    let [old, new] = [1, 2].map(|content| world.back_up(&repository, &[content]).unwrap());
+    let _running = repository.clone().begin_session("host", world.clock.now()).unwrap();
+    world.forget(&repository, old.id).unwrap();
+    assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, Ending::Waits);
+    let admit = |machine| crate::repo::revoke::admit(&repository, &[&new], machine, new.time);
+    assert_eq!(admit("elsewhere").unwrap_err().kind(), ErrorKind::Busy);
+    admit(world.machine).unwrap();
+    assert_eq!(world.collect(&repository, IMPATIENT).unwrap().ending, Ending::Done);
+    assert!(world.is_whole(&new.id));
+}

@@ -6,6 +6,25 @@ pub(super) fn etag(body: &[u8]) -> String {
     format!("\"{}\"", &blake3::hash(body).to_hex()[..32])
 }
 
+/// `DeleteObjects`: the status is 200 even if some keys fail.
+fn delete_objects(state: &mut State, request: &Request) -> Response {
+    let mut results = String::new();
+    for part in String::from_utf8_lossy(&request.body).split("<Key>").skip(1) {
+        let key = part.split_once('<').unwrap().0;
+        let (query, body) = Default::default();
+        let one = Request {
+            method: "DELETE".into(),
+            key: key.into(),
+            query,
+            headers: request.headers.clone(),
+            body,
+        };
+        let tag = if answer(state, &one, None).status < 300 { "Deleted" } else { "Error" };
+        results += &format!("<{tag}><Key>{key}</Key></{tag}>");
+    }
+    Response { body: format!("<DeleteResult>{results}</DeleteResult>").into_bytes(), ..Response::new(200) }
+}
+
 pub(super) fn answer(state: &mut State, request: &Request, fault: Option<&Fault>) -> Response {
     if !state.has_bucket {
         let makes = request.method == "PUT" && request.key.is_empty();
@@ -14,6 +33,9 @@ pub(super) fn answer(state: &mut State, request: &Request, fault: Option<&Fault>
             (state.bucket.is_versioned, state.bucket.has_lock) = (true, true);
         }
         return if makes { Response::new(200) } else { Response::error(404, "NoSuchBucket") };
+    }
+    if request.query.contains_key("delete") {
+        return delete_objects(state, request);
     }
     if let Some(why) = policies::refusal(state, request) {
         state.refused.push(why);

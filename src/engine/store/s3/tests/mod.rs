@@ -444,3 +444,21 @@ fn a_url_says_all_and_mistakes_in_it_are_explained() {
         assert!(!fault.contains("id:secret"), "{fault}");
     }
 }
+
+#[test]
+fn objects_are_deleted_in_one_request_or_else_one_by_one() {
+    let refusals = [
+        Fault::Error(501, "NotImplemented", ""),
+        Fault::Error(400, "MissingContentMD5", ""),
+        Fault::Error(200, "InternalError", ""),
+    ];
+    for fault in refusals.map(Some).into_iter().chain([None]) {
+        let fake = Fake::new();
+        let (client, keys) = (client(fake.store("")), ["packs/a", "packs/b", "packs/c"].map(key));
+        keys.iter().for_each(|key| client.create(key, Bytes::from("x")).unwrap());
+        fake.fail(fault.clone());
+        client.delete_all(&keys).unwrap();
+        let singles = fake.log().iter().filter(|line| line.starts_with("DELETE")).count();
+        assert_eq!((singles, client.list("").unwrap()), (if fault.is_some() { 3 } else { 0 }, vec![]));
+    }
+}
