@@ -27,10 +27,10 @@ use crate::sys::{parallel, process};
 /// One read covers the blocks that begin within this many bytes.
 const LOCAL_SPAN_BYTES: u32 = 256 << 10;
 const REMOTE_SPAN_BYTES: u32 = 1 << 20;
-/// Concurrent reads from a remote store: enough for 300 MB/s at a latency of 50 ms.
-const DOWNLOADS: usize = 16;
+/// Maximum concurrent reads: enough for 150 MB/s at a latency of 50 ms.
+const DOWNLOADS: usize = 8;
 /// Concurrent uploads to a remote store; each holds a whole pack in memory.
-const UPLOADS: usize = 3;
+const UPLOADS: usize = 2;
 /// A new pack takes at most this fraction of the repository. Small repositories get smaller packs, which
 /// need less memory now and less rewriting next time.
 const PACKS_MIN: u64 = 256;
@@ -50,31 +50,34 @@ pub fn copy(
     let (span_bytes, threads) = if indexed.is_distant() {
         (REMOTE_SPAN_BYTES, DOWNLOADS)
     } else {
-        (LOCAL_SPAN_BYTES, process::cpus())
+        (LOCAL_SPAN_BYTES, process::cpus().min(DOWNLOADS))
     };
     let span = |(_, place): &Moved| (place.kind, place.pack, place.pack_len, place.block_offset / span_bytes);
     let spans: Vec<&[Moved]> = moved.chunk_by(|one, next| span(one) == span(next)).collect();
     let output = Output::new(survey);
     // More threads download than compress, so they share the workers.
-    let (release, idle) = crossbeam_channel::unbounded();
-    for _ in 0..process::cpus().min(threads).min(spans.len()) {
-        let _ = release.send(Worker::new(indexed, &output).map_err(CollectError::Compress)?);
-    }
+    let workers = (0..process::cpus().min(threads)).map(|_| Worker::new(indexed, &output).map(Mutex::new));
+    let workers = workers.collect::<Result<Vec<_>, _>>().map_err(CollectError::Compress)?;
     parallel::try_map(threads, &spans, |span| {
         if interrupt.is_set() {
             return Err(CollectError::Interrupted);
         }
         let frames = fetch(indexed, span);
-        let mut worker = idle.recv().map_err(|_| CollectError::Interrupted)?;
-        let copied = worker.copy_span(span, &frames);
-        let _ = release.send(worker);
+        let idle = workers.iter().find_map(|worker| worker.try_lock().ok());
+        let any = || lock(&workers[usize::from(span[0].0.0[0]) % workers.len()]);
+        let copied = idle.unwrap_or_else(any).copy_span(span, &frames);
         recycle::give(frames);
         let bytes = span.iter().map(|(_, place)| u64::from(place.len)).sum();
         monitor.event(Event::Advance { files: span.len() as u64, bytes });
         copied
     })?;
-    idle.try_iter().try_for_each(|mut worker| worker.flush())?;
+    workers.iter().try_for_each(|worker| lock(worker).flush())?;
     output.finish()
+}
+
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    // A panic in any thread ends the whole run.
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The frames of a span. Empty if they cannot be read: each chunk is then read on its own.
@@ -218,13 +221,8 @@ impl<'a> Output<'a> {
         Self { repository: survey.indexed.repository(), pack_bytes, unpublished: Mutex::new(unpublished) }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Unpublished> {
-        // A panic in any thread ends the whole run.
-        self.unpublished.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn push(&self, kind: ChunkKind, frame: &[u8], chunks: Vec<(ChunkId, u32)>) -> Result<(), CollectError> {
-        let mut state = self.lock();
+        let mut state = lock(&self.unpublished);
         let pack = state.pack(kind);
         pack.push(frame, chunks.iter().map(|(_, len)| len).sum(), chunks);
         if pack.is_full() || pack.frame_bytes() as u64 >= self.pack_bytes {
@@ -260,7 +258,7 @@ impl<'a> Output<'a> {
     }
 
     fn finish(&self) -> Result<(), CollectError> {
-        let mut state = self.lock();
+        let mut state = lock(&self.unpublished);
         self.upload(&mut state, ChunkKind::Data)?;
         self.upload(&mut state, ChunkKind::Meta)?;
         state.wait(0)?;
