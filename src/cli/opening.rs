@@ -1,7 +1,9 @@
 //! Opens a repository: its store, the identities, and the repository itself.
 
 use std::io::Write as _;
+use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::fs::MetadataExt as _;
+use std::os::unix::net::{SocketAddr, UnixListener};
 use std::sync::Arc;
 
 use zeroize::Zeroizing;
@@ -29,8 +31,8 @@ use crate::store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::sys::clock::SystemClock;
-use crate::sys::file::{create_private_dir, read_bounded};
-use crate::sys::lock::{Lock, LockError, holder};
+use crate::sys::error::SysError;
+use crate::sys::file::read_bounded;
 use crate::sys::meta::owners::Owners;
 use crate::sys::{process, terminal};
 use crate::text::{escape, format};
@@ -227,20 +229,22 @@ pub fn changing(
     Ok(repository)
 }
 
-/// Keeps this user's other processes from writing epoch records, on a store without conditional writes: there
-/// both would believe that they had written the same record.
-pub fn lock_epochs(repository: &Repository) -> Result<Option<Lock>, Failure> {
+/// Keeps other processes on this machine from writing epoch records, on a store without conditional writes:
+/// two writers would both believe they had won. The lock is an abstract socket, because that excludes other
+/// users too and works on a full disk.
+pub fn lock_epochs(repository: &Repository) -> Result<Option<UnixListener>, Failure> {
     if repository.config().has_exclusive_create() {
         return Ok(None);
     }
-    create_private_dir(&repository.state_dir())?;
-    Lock::acquire(&repository.state_dir().join("epochs.lock")).map(Some).map_err(|error| match error {
-        LockError::Busy { pid, .. } => {
-            let text = format!("{} is already pruning this repository or removing a key", holder(pid));
-            Failure::new(ErrorKind::Busy, text).hint("try again when it has finished")
+    let name = format!("lifeboat-epochs-{}", repository.id());
+    match SocketAddr::from_abstract_name(&name).and_then(|address| UnixListener::bind_addr(&address)) {
+        Ok(lock) => Ok(Some(lock)),
+        Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {
+            let text = "another process on this machine is pruning this repository or removing a key";
+            Err(Failure::new(ErrorKind::Busy, text).hint("try again when it has finished"))
         }
-        LockError::Sys(error) => error.into(),
-    })
+        Err(error) => Err(SysError::new("lock", name, error).into()),
+    }
 }
 
 /// Opens the repository `choice`, with its local files in `paths`.

@@ -3,6 +3,8 @@
 
 use std::fs;
 use std::io::Write as _;
+use std::os::linux::net::SocketAddrExt as _;
+use std::os::unix::net::{SocketAddr, UnixListener};
 use std::path::Path;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -475,8 +477,9 @@ fn a_machine_prunes_only_once_at_a_time_on_a_store_without_conditional_writes() 
         command.env("AWS_ACCESS_KEY_ID", "id").env("AWS_SECRET_ACCESS_KEY", "secret");
         crate::program::finish(command).status
     };
-    assert_eq!([run(&["init"]), run(&["prune"])], [Some(0); 2]);
-    let lock = files_below(&world.path("its")).into_iter().find(|path| path.ends_with("epochs.lock"));
-    let _held = lifeboat::sys::lock::Lock::acquire(&lock.unwrap()).unwrap();
+    assert_eq!([run(&["init"]), run(&["backup", "identity"]), run(&["prune"])], [Some(0); 3]);
+    let mut names = fs::read_dir(world.path("its")).unwrap().map(|entry| entry.unwrap().file_name());
+    let name = format!("lifeboat-epochs-{}", names.find(|name| name.len() == 32).unwrap().display());
+    let _held = UnixListener::bind_addr(&SocketAddr::from_abstract_name(name).unwrap()).unwrap();
     assert_eq!([run(&["prune"]), run(&["prune", "--dry-run"])], [Some(11), Some(0)]);
 }

@@ -162,6 +162,14 @@ impl Compressor {
     }
 }
 
+/// Whether `frame` is exactly one frame of reasonable size whose window covers all its `raw_len` bytes
+/// (RFC 8878, `Single_Segment_Flag`). Stock `zstd` may refuse other frames that [`Decompressor`] accepts.
+pub fn is_self_contained(frame: &[u8], raw_len: usize) -> bool {
+    matches!(frame, [0x28, 0xb5, 0x2f, 0xfd, descriptor, ..] if descriptor & 0x20 != 0)
+        && frame.len() <= zstd_safe::compress_bound(raw_len)
+        && zstd_safe::find_frame_compressed_size(frame) == Ok(frame.len())
+}
+
 fn compressed_len(
     context: &mut bulk::Compressor<'static>,
     sample: &[u8],
@@ -367,5 +375,18 @@ mod tests {
         assert!(decompressor.decompress(&frame[..frame.len() - 1], 3000).is_err());
         assert!(decompressor.decompress(&frame, limits::BLOCK_MAX_BYTES + 1).is_err());
         assert!(decompress_stream(&frame, 2999).is_err());
+    }
+
+    #[test]
+    fn frames_with_a_huge_window_or_trailing_frames_are_not_self_contained() {
+        let mut frame = Vec::new();
+        Compressor::new(3).unwrap().compress(b"x", &mut frame).unwrap();
+        assert!(super::is_self_contained(&frame, 1));
+        frame.extend([0x50, 0x2a, 0x4d, 0x18, 0, 0, 0, 0]);
+        let wide = [0x28, 0xb5, 0x2f, 0xfd, 0, 21 << 3, 9, 0, 0, b'x'];
+        for hostile in [&frame[..], &wide] {
+            assert_eq!(Decompressor::new().unwrap().decompress(hostile, 1).unwrap(), b"x");
+            assert!(!super::is_self_contained(hostile, 1));
+        }
     }
 }

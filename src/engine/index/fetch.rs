@@ -17,7 +17,7 @@ use crate::store::refetch::{Unread, get_verified};
 use crate::sys::parallel;
 
 /// Maximum number of segments fetched concurrently.
-const AT_ONCE: usize = 32;
+const AT_ONCE: usize = 8;
 /// Maximum total size of concurrent fetches. A segment takes up to three times its size in memory.
 const AT_ONCE_BYTES: u64 = 32 << 20;
 /// Rows collected from fetched segments before they become a run.

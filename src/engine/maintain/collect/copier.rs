@@ -10,7 +10,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::{limits, recycle};
-use crate::compress::{CompressError, Compressor, DEFAULT_LEVEL, Decompressor};
+use crate::compress::{CompressError, Compressor, DEFAULT_LEVEL, Decompressor, is_self_contained};
 use crate::index::rows::{Location, PackRow};
 use crate::index::segment::SegmentRows;
 use crate::maintain::collect::error::CollectError;
@@ -39,12 +39,13 @@ const PACK_MIN_BYTES: u64 = 4 << 20;
 /// A chunk to copy, with its current location.
 pub type Moved = (ChunkId, Location);
 
-/// Copies the chunks `moved`, which are in storage order, and publishes the new packs.
+/// Copies the chunks `moved`, which are in storage order, until `is_late`, and publishes the new packs.
 pub fn copy(
     survey: &Survey,
     moved: &[Moved],
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
+    is_late: &(dyn Fn() -> bool + Sync),
 ) -> Result<(), CollectError> {
     let indexed = &survey.indexed;
     let (span_bytes, threads) = if indexed.is_distant() {
@@ -61,6 +62,9 @@ pub fn copy(
     parallel::try_map(threads, &spans, |span| {
         if interrupt.is_set() {
             return Err(CollectError::Interrupted);
+        }
+        if is_late() {
+            return Ok(());
         }
         let frames = fetch(indexed, span);
         let idle = workers.iter().find_map(|worker| worker.try_lock().ok());
@@ -138,7 +142,8 @@ impl<'a> Worker<'a> {
         let end = chunks
             .iter()
             .try_fold(0, |end, (_, place)| (range(place).start == end).then_some(range(place).end));
-        if is_intact && end == Some(raw_len as usize) {
+        // A stolen key's frame must not make the other hosts' blocks in the new pack unreadable.
+        if is_intact && end == Some(raw_len as usize) && is_self_contained(frame, raw_len as usize) {
             return self.output.push(
                 self.kind,
                 frame,

@@ -278,10 +278,11 @@ impl Run<'_> {
         if let Some(limits) = &self.options.repack {
             let wasteful = repack::choose(&survey.stored, &marked.needed, &marked.wasteful()?, limits);
             if !wasteful.is_empty() {
-                repack::repack(&survey, &marked, &wasteful, self.context.monitor, self.context.interrupt)?;
-                self.report.packs_repacked += wasteful.len() as u64;
-                // Their chunks are in other packs now, so they are not needed any more.
+                let Context { monitor, interrupt, .. } = self.context;
+                repack::repack(&survey, &marked, &wasteful, monitor, interrupt, &|| self.is_late())?;
                 (survey, marked) = self.mark(&live, &wasteful, &HashSet::new(), Some(&marked))?;
+                let emptied = wasteful.iter().filter(|name| !marked.needed.contains_key(name));
+                self.report.packs_repacked += emptied.count() as u64;
             }
         }
         let stored = &survey.stored;
@@ -299,7 +300,8 @@ impl Run<'_> {
         let unneeded: Vec<[u8; 16]> =
             all.filter(|name| !marked.needed.contains_key(name)).map(|name| name.0).collect();
         if unneeded.is_empty() && live.hidden == 0 {
-            return Ok(false);
+            // If time ran out while repacking, the caller has to report that.
+            return Ok(self.is_late());
         }
         let repository = self.context.repository;
         let write = || {
@@ -365,21 +367,22 @@ impl Run<'_> {
         let doomed = self.packs(newest.epoch.doomed)?;
         let Context { repository, monitor, .. } = self.context;
         monitor.event(Event::Stage("deleting"));
-        let (begun, clock, max) = (self.begun, self.context.clock, self.options.max_time);
-        let is_late = || max.is_some_and(|max| clock.elapsed().saturating_sub(begun) >= max);
         let listed = std::mem::take(&mut self.listed);
         // Readers already ignore void snapshots, so the order of the two does not matter.
         let (swept, void) = repository.client().beside(
-            || sweep::packs(&self.context, &doomed, &is_late),
+            || sweep::packs(&self.context, &doomed, &|| self.is_late()),
             || sweep::void_snapshots(&self.context, listed),
         );
         let (swept, (void, ledger)) = (swept?, void?);
         self.report.snapshots_deleted += void;
         self.report.packs_deleted += swept.deleted;
         self.report.bytes_freed += swept.bytes;
+        if self.context.interrupt.is_set() {
+            return Err(CollectError::Interrupted);
+        }
         if swept.left > 0 {
             self.report.packs_left = swept.left;
-            self.report.ending = if is_late() { Ending::OutOfTime } else { Ending::Left };
+            self.report.ending = if self.is_late() { Ending::OutOfTime } else { Ending::Left };
             return Ok(false);
         }
         if self.options.only_deletes && swept.deleted > 0 {

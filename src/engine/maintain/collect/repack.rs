@@ -52,13 +52,14 @@ pub fn choose(
     chosen
 }
 
-/// Copies the needed chunks of the packs `chosen` to new packs, and publishes these.
+/// Copies the needed chunks of the packs `chosen` to new packs until `is_late`, and publishes them.
 pub fn repack(
     survey: &Survey,
     marked: &Marked,
     chosen: &HashSet<PackName>,
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
+    is_late: &(dyn Fn() -> bool + Sync),
 ) -> Result<(), CollectError> {
     let mut moved: Vec<Moved> = Vec::new();
     marked.for_each_needed(&mut |id, place| {
@@ -80,7 +81,7 @@ pub fn repack(
     drop(seen);
     monitor.event(Event::Stage("repacking"));
     monitor.event(Event::Total { files: moved.len() as u64, bytes: 0 });
-    copier::copy(survey, &moved, monitor, interrupt)
+    copier::copy(survey, &moved, monitor, interrupt, is_late)
 }
 
 #[cfg(test)]

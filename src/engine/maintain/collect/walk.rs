@@ -23,6 +23,7 @@ const ALONE: usize = 64;
 const REMOTE_THREADS: usize = 32;
 /// Maximum number of tree lines whose hashes are remembered: about 4 MB.
 const LINES_MAX: usize = 200_000;
+const LINES_AT_ONCE: usize = 1024;
 
 /// A directory that has not been read yet.
 struct Tree {
@@ -238,21 +239,25 @@ impl<'a> Walk<'a> {
 
     /// The entries of a directory, without those that were seen recently. Versions of a directory share most
     /// of their lines, and hashing a line is much cheaper than parsing it and looking up its chunks.
+    /// The order of the names is left to `check`: it has no bearing on which chunks are needed.
     fn new_entries(&self, list: &ChunkList) -> Result<Vec<Entry>, ReadError> {
         let bytes = self.survey.indexed.read_tree_bytes(list)?;
         let hash = |line| blake3::hash(line).as_bytes().as_chunks::<16>().0[0];
-        let mut lines: Vec<_> =
-            tree::entry_lines(&bytes).map(|(number, line)| (hash(line), number, line)).collect();
-        let mut seen = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
-        if seen.len() > LINES_MAX {
-            seen.clear();
+        let mut lines = tree::entry_lines(&bytes).map(|(number, line)| (hash(line), number, line)).peekable();
+        let mut entries = Vec::new();
+        while lines.peek().is_some() {
+            let mut batch: Vec<_> = lines.by_ref().take(LINES_AT_ONCE).collect();
+            let mut seen = self.lines.lock().unwrap_or_else(PoisonError::into_inner);
+            if seen.len() > LINES_MAX {
+                seen.clear();
+            }
+            batch.retain(|(hash, ..)| seen.insert(*hash));
+            drop(seen);
+            for (_, number, line) in batch {
+                entries.push(tree::decode_entry(line, number).map_err(ReadError::Tree)?);
+            }
         }
-        lines.retain(|(hash, ..)| seen.insert(*hash));
-        drop(seen);
-        lines
-            .into_iter()
-            .map(|(_, number, line)| tree::decode_entry(line, number).map_err(ReadError::Tree))
-            .collect()
+        Ok(entries)
     }
 
     /// Marks the chunks of a tree; returns true if it has not been read yet.

@@ -145,10 +145,12 @@ fn what_was_written_anew_twice_is_not_written_a_third_time() {
         found.iter().map(|place| place.location.pack).collect()
     };
     let write_anew = |(survey, marked): &(Survey, Marked), packs: &HashSet<PackName>| {
-        repack(survey, marked, packs, &Silent, &Interrupt::default()).unwrap();
+        repack(survey, marked, packs, &Silent, &Interrupt::default(), &|| false).unwrap();
     };
     let old = [1, 2, 3].map(packs_of);
     let before = look(&HashSet::new());
+    repack(&before.0, &before.1, &old[0], &Silent, &Interrupt::default(), &|| true).unwrap();
+    assert_eq!(packs_of(1), old[0], "nothing is copied once the time is up");
     // Two collectors that know nothing of each other.
     write_anew(&before, &(&old[0] | &old[1]));
     write_anew(&before, &(&old[1] | &old[2]));
