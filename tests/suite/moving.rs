@@ -1,7 +1,7 @@
 //! Sources that change while they are backed up: nothing that is there all the time may be missing.
 
 use std::fs::{self, File};
-use std::io::{BufRead as _, BufReader, Read as _};
+use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::os::unix::fs::FileExt as _;
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -48,23 +48,11 @@ fn what_is_moved_into_a_directory_that_was_read_already_is_taken() {
     }
     fs::write(world.path("source/z/letter"), "dear").unwrap();
     fs::write(world.path("source/z/deep/letter"), "deer").unwrap();
-    // What is told of these fills the pipe: the backup waits between `a` and `z` until somebody reads.
-    for number in 0..2000 {
-        fs::write(world.path(format!("source/m/{number:0100}.tmp")), "").unwrap();
-    }
-    let mut command = world.command(&["backup", "-v", "source", "-e", "*.tmp"]);
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
-    let mut child = command.spawn().unwrap();
-    let mut messages = BufReader::new(child.stderr.take().unwrap());
-    let mut text = String::new();
-    while !text.contains(".tmp") {
-        assert!(messages.read_line(&mut text).unwrap() > 0, "{text}");
-    }
-    fs::rename(world.path("source/z/letter"), world.path("source/a/letter")).unwrap();
-    fs::rename(world.path("source/z/deep"), world.path("source/a/deep")).unwrap();
-    fs::rename(world.path("source/a/early"), world.path("source/z/early")).unwrap();
-    messages.read_to_string(&mut text).unwrap();
-    assert!(child.wait().unwrap().success(), "{text}");
+    let text = back_up_with_pause(&world, || {
+        fs::rename(world.path("source/z/letter"), world.path("source/a/letter")).unwrap();
+        fs::rename(world.path("source/z/deep"), world.path("source/a/deep")).unwrap();
+        fs::rename(world.path("source/a/early"), world.path("source/z/early")).unwrap();
+    });
     assert!(text.contains("z/early was renamed") && text.contains("both names"), "{text}");
     for (name, content) in [("letter", "dear"), ("deep/letter", "deer")] {
         let place = format!("latest:{}", world.path("source/a").join(name).display());
@@ -132,4 +120,53 @@ memory[:5] = b'later'; memory.close(); file.close()";
     assert!(program.wait().unwrap().success());
     let is_moved = fs::metadata(world.path("source/mapped")).unwrap().modified().unwrap() != time;
     assert!(backup().starts_with("later"), "the file system moved its time: {is_moved}");
+}
+
+/// Backs up `source`, calls `change` while the backup is in `source/m`, and returns the messages.
+fn back_up_with_pause(world: &World, change: impl FnOnce()) -> String {
+    // Messages about these files fill the pipe, which blocks the backup.
+    for number in 0..2000 {
+        fs::write(world.path(format!("source/m/{number:0100}.tmp")), "").unwrap();
+    }
+    let mut command = world.command(&["backup", "-v", "source", "-e", "*.tmp"]);
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut child = command.spawn().unwrap();
+    let mut messages = BufReader::new(child.stderr.take().unwrap());
+    let mut text = String::new();
+    while !text.contains(".tmp") {
+        assert!(messages.read_line(&mut text).unwrap() > 0, "{text}");
+    }
+    change();
+    messages.read_to_string(&mut text).unwrap();
+    assert!(child.wait().unwrap().success(), "{text}");
+    text
+}
+
+#[test]
+fn a_hard_link_keeps_its_contents_if_another_link_is_replaced() {
+    let world = World::new();
+    fs::create_dir_all(world.path("source/m")).unwrap();
+    fs::write(world.path("source/a"), "old").unwrap();
+    fs::hard_link(world.path("source/a"), world.path("source/b")).unwrap();
+    fs::write(world.path("new"), "new").unwrap();
+    back_up_with_pause(&world, || fs::rename(world.path("new"), world.path("source/a")).unwrap());
+    let cat = |name| world.run(&["cat", &format!("latest:{}", world.path(name).display())]).stdout;
+    assert_eq!(["source/a", "source/b"].map(cat), ["new", "old"]);
+}
+
+#[test]
+fn a_large_log_that_is_reopened_for_each_line_is_no_fault() {
+    let world = World::new();
+    fs::create_dir(world.path("source")).unwrap();
+    let path = world.path("source/log");
+    fs::write(&path, noise(32 << 20, 3)).unwrap();
+    let run = thread::scope(|scope| {
+        let backup = scope.spawn(|| world.run(&["backup", "source"]));
+        while !backup.is_finished() {
+            File::options().append(true).open(&path).unwrap().write_all(b"line\n").unwrap();
+            thread::sleep(Duration::from_millis(1));
+        }
+        backup.join().unwrap()
+    });
+    assert_eq!(run.status, Some(0), "{run:?}");
 }

@@ -211,11 +211,9 @@ impl<'c> Assembler<'_, '_, 'c> {
         notes.dir();
         let mut entry =
             self.maker.dir(&scanned, path.rsplit(|byte| *byte == b'/').next().unwrap_or_default());
-        entry.fault = if scanned.faults.is_empty() {
-            scanned.doubt.clone()
-        } else {
-            Some("some of its entries could not be backed up".into())
-        };
+        let lacks = (!scanned.faults.is_empty()).then(|| "some of its entries could not be backed up".into());
+        // The doubt takes precedence, because the next backup looks for it.
+        entry.fault = scanned.doubt.clone().or(lacks).or(entry.fault);
         let key = StatKey::of(&scanned.stat);
         let mut left_out = scanned.left_out();
         if parent.is_none() {

@@ -82,18 +82,25 @@ pub enum Next {
     Closed(SysError),
 }
 
+/// Names and values of extended attributes.
+type Xattrs = Vec<(Vec<u8>, Vec<u8>)>;
+
+/// The readable extended attributes of `file`, and a fault if there are others.
+pub fn read_xattrs(file: &impl std::os::fd::AsFd) -> (Xattrs, Option<String>) {
+    match xattrs::read(file) {
+        Ok(found) => {
+            let fault = found.unreadable.first().map(|(name, error)| unreadable_attribute(name, error));
+            (found.pairs, fault)
+        }
+        Err(error) => (Vec::new(), Some(format!("its attributes cannot be read: {error}"))),
+    }
+}
+
 impl Scanned {
     fn open(walk: &Walk<'_>, dir: DirHandle) -> SysResult<Self> {
         let seen = SystemClock.now();
         let stat = dir.stat()?;
-        let (xattrs, own_fault) = match xattrs::read(&dir) {
-            Ok(found) => {
-                let unreadable = found.unreadable.first();
-                let fault = unreadable.map(|(name, error)| unreadable_attribute(name, error));
-                (found.pairs, fault)
-            }
-            Err(error) => (Vec::new(), Some(format!("its attributes cannot be read: {error}"))),
-        };
+        let (xattrs, own_fault) = read_xattrs(&dir);
         Ok(Self {
             stat,
             seen,

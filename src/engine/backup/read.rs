@@ -4,19 +4,24 @@
 //! its end, with a limit for endless ones. A file that grows while it is read, as logs do, is stored with the
 //! length that it had when it was opened. A file that changes in another way, or is shorter than reported, is
 //! stored as it was read, and the snapshot says so.
+//!
+//! Metadata shows neither writes through a memory mapping nor whether a file that grew was also rewritten. In
+//! these two cases only, the file is read a second time and the checksums are compared.
 
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, SeekFrom};
 
+use crc_fast::{CrcAlgorithm, Digest};
+
 use crate::backup::folder::Folder;
-use crate::backup::list::unreadable_attribute;
+use crate::backup::list::read_xattrs;
 use crate::base::limits;
 use crate::base::time::Clock as _;
 use crate::repo::tree::ChunkList;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysResult;
 use crate::sys::meta::writers::may_be_written;
-use crate::sys::meta::{flags, sparse, xattrs};
+use crate::sys::meta::{flags, sparse};
 use crate::sys::patience::patiently;
 use crate::sys::stat::Stat;
 
@@ -47,8 +52,9 @@ pub struct FileRead {
     pub chunks: ChunkList,
     /// Why the contents or the metadata may be incomplete.
     pub fault: Option<String>,
-    /// Whether the file changed during the read, other than by growing.
+    /// Whether the file changed during the read, unless data was verifiably only appended.
     pub has_changed: bool,
+    pub has_grown: bool,
 }
 
 impl FileRead {
@@ -65,7 +71,15 @@ impl FileRead {
 }
 
 /// Reads the file `name` in `folder` and passes its contents to `take` until that returns false.
-pub fn read_file(folder: &Folder, name: &[u8], take: &mut dyn FnMut(&[u8]) -> bool) -> SysResult<FileRead> {
+///
+/// To save time, a file that seems idle gets a checksum only if `is_retry` is set. Without a checksum, growth
+/// counts as a change.
+pub fn read_file(
+    folder: &Folder,
+    name: &[u8],
+    is_retry: bool,
+    take: &mut dyn FnMut(&[u8]) -> bool,
+) -> SysResult<FileRead> {
     let dir = folder.open()?;
     let (mut file, stat) = patiently(|| dir.open_regular_child(name))?;
     let failed = |error: io::Error| dir.error("read", name, error);
@@ -74,16 +88,18 @@ pub fn read_file(folder: &Folder, name: &[u8], take: &mut dyn FnMut(&[u8]) -> bo
     let is_mapped = is_recent && may_be_written(&file);
     let holes = find_holes(&file, &stat);
     let mut read_bytes = 0;
-    let mut take = |data: &[u8]| {
+    let mut checksum = (is_mapped || is_retry).then(|| Digest::new(CrcAlgorithm::Crc64Nvme));
+    let mut count = |data: &[u8]| {
+        checksum.iter_mut().for_each(|checksum| checksum.update(data));
         read_bytes += data.len() as u64;
         take(data)
     };
-    let is_whole = read_content(&mut file, stat.size, &holes, &mut take).map_err(failed)?;
+    let is_whole = read_content(&mut file, stat.size, &holes, &mut count).map_err(failed)?;
     let after = Stat::of_fd(&file).map_err(|error| dir.error("look at", name, error))?;
     let has_grown = is_whole && after.size > stat.size;
-    let has_changed = !has_grown && (after.size != stat.size || after.mtime != stat.mtime);
+    let mut has_changed = !has_grown && (after.size != stat.size || after.mtime != stat.mtime);
     let beyond = if is_whole && !has_grown && !has_changed {
-        read_beyond(&mut file, &mut take).map_err(failed)?
+        read_beyond(&mut file, &mut count).map_err(failed)?
     } else {
         Beyond::End(0)
     };
@@ -91,20 +107,22 @@ pub fn read_file(folder: &Folder, name: &[u8], take: &mut dyn FnMut(&[u8]) -> bo
         Beyond::End(more) => (more, None),
         Beyond::Endless(more) => (more, Some(format!("it has no end; its first {more} bytes are kept"))),
     };
+    let size = stat.size + more;
+    if (has_grown || is_mapped) && is_whole && !has_changed && fault.is_none() {
+        if file.rewind().is_err() {
+            // Some FUSE files cannot seek.
+            file = dir.open_regular_child(name)?.0;
+        }
+        let compare = |first: Digest| reads_the_same(&mut file, size, &holes, first, &mut || take(&[]));
+        has_changed = !checksum.map_or(Ok(false), compare).map_err(failed)?;
+    }
     if has_changed {
         fault = Some("it changed while it was read".into());
     } else if !is_whole {
         fault = Some(format!("it ended after {read_bytes} of its {} bytes", stat.size));
     }
-    let (pairs, unreadable) = match xattrs::read(&file) {
-        Ok(found) => {
-            let first = found.unreadable.first().map(|(name, error)| unreadable_attribute(name, error));
-            (found.pairs, first)
-        }
-        Err(error) => (Vec::new(), Some(format!("its attributes cannot be read: {error}"))),
-    };
+    let (pairs, unreadable) = read_xattrs(&file);
     let hole_bytes: u64 = holes.iter().map(|(_, len)| *len).sum();
-    let size = stat.size + more;
     // A file that shrank is as long as the part that was read; its holes may be gone.
     let (size, holes) =
         if read_bytes + hole_bytes == size { (size, holes) } else { (read_bytes, Vec::new()) };
@@ -119,8 +137,37 @@ pub fn read_file(folder: &Folder, name: &[u8], take: &mut dyn FnMut(&[u8]) -> bo
         chunks: ChunkList::default(),
         fault: fault.or(unreadable),
         has_changed,
+        has_grown,
         stat,
     })
+}
+
+/// True if the first `size` bytes of the rewound `file` still have `checksum`, and only zeros in `holes`.
+fn reads_the_same(
+    file: &mut File,
+    size: u64,
+    holes: &[(u64, u64)],
+    checksum: Digest,
+    goes_on: &mut dyn FnMut() -> bool,
+) -> io::Result<bool> {
+    let mut second = Digest::new(CrcAlgorithm::Crc64Nvme);
+    let is_whole = read_content(file, size, holes, &mut |data| {
+        second.update(data);
+        goes_on()
+    })?;
+    let is_same = is_whole && second.finalize() == checksum.finalize();
+    if !is_same || holes.is_empty() {
+        return Ok(is_same);
+    }
+    // Read the ranges that are no longer holes. Merely caching a preallocated range can make it data.
+    let mut skipped = sparse::holes(&*file, size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX)?;
+    let mut at = 0;
+    for (hole, len) in holes.iter().copied().chain([(size, 0)]) {
+        skipped.push((at, hole - at));
+        at = hole + len;
+    }
+    skipped.sort_unstable();
+    read_content(file, size, &skipped, &mut |data| data.iter().all(|byte| *byte == 0) && goes_on())
 }
 
 fn find_holes(file: &File, stat: &Stat) -> Vec<(u64, u64)> {
@@ -152,7 +199,7 @@ fn read_content(
             }
             at += got as u64;
         }
-        at = hole + len;
+        at = at.max(hole + len);
     }
     Ok(true)
 }
@@ -197,6 +244,7 @@ fn read_some(file: &mut File, buffer: &mut [u8]) -> io::Result<usize> {
 mod tests {
     use std::fs::OpenOptions;
     use std::io::Write as _;
+    use std::os::unix::fs::FileExt as _;
 
     use super::*;
     use crate::backup::folder::OpenFolders;
@@ -209,7 +257,7 @@ mod tests {
         std::fs::write(&path, "hello").unwrap();
         let folder = Folder::new(DirHandle::open_root(dir.path()).unwrap(), &OpenFolders::within(64));
         let mut content = Vec::new();
-        let read = read_file(&folder, b"log", &mut |data| {
+        let read = read_file(&folder, b"log", true, &mut |data| {
             content.extend_from_slice(data);
             change(OpenOptions::new().append(true).open(&path).unwrap());
             true
@@ -223,5 +271,24 @@ mod tests {
         assert_eq!((read.size, &content[..], read.fault, read.has_changed), (5, &b"hello"[..], None, false));
         let (read, _) = read_while(|file| file.set_len(2).unwrap());
         assert!(read.has_changed && read.fault.is_some());
+    }
+
+    #[test]
+    fn a_write_in_place_is_a_fault_even_if_the_file_grows() {
+        const END: u64 = 8 << 20;
+        // The write goes to data that was already read, to a hole, or to the end.
+        for (offset, is_fault) in [(0, true), (END / 2, true), (END, false)] {
+            let dir = tempfile::tempdir().unwrap();
+            let file = File::create(dir.path().join("db")).unwrap();
+            file.write_all_at(b"old", 0).and_then(|()| file.write_all_at(b"end", END - 3)).unwrap();
+            let folder = Folder::new(DirHandle::open_root(dir.path()).unwrap(), &OpenFolders::within(64));
+            let read = read_file(&folder, b"db", false, &mut |data| {
+                if data.ends_with(b"end") {
+                    file.write_all_at(b"new", offset).and_then(|()| file.set_len(END + 9)).unwrap();
+                }
+                true
+            });
+            assert_eq!(read.unwrap().fault.is_some(), is_fault, "{offset}");
+        }
     }
 }

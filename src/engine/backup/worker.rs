@@ -114,28 +114,24 @@ fn store_small(
     })
 }
 
-/// Reads a small file into `buffer`, retrying if it changes. A file that may be memory-mapped is read until
-/// two reads agree.
+/// Reads a small file into `buffer`, retrying if it changes.
 fn read_small(file: &FileJob, buffer: &mut Vec<u8>) -> SysResult<FileRead> {
-    let (mut before, mut reads): (Option<Vec<u8>>, _) = (None, 0);
+    let mut reads = 0;
     loop {
         reads += 1;
         buffer.clear();
-        let mut read = read_file(&file.dir, &file.name, &mut |data| {
+        let mut read = read_file(&file.dir, &file.name, reads > 1, &mut |data| {
             buffer.extend_from_slice(data);
             buffer.len() <= GROWN_FILE_BYTES
         })?;
         let has_changed = read.has_changed || file.is_torn(&read);
-        // Appended data does not count as a change.
-        let is_steady = !read.is_mapped || before.as_ref().is_some_and(|before| buffer.starts_with(before));
-        if (!has_changed && is_steady) || buffer.len() > GROWN_FILE_BYTES {
+        if !has_changed || buffer.len() > GROWN_FILE_BYTES {
             return Ok(read);
         }
         if reads == READS_MAX {
             read.doubt();
             return Ok(read);
         }
-        before = Some(buffer.clone());
     }
 }
 
@@ -187,13 +183,13 @@ fn stream_file(
     let mut reads = 0;
     loop {
         let mut pieces = Pieces::new(chunker, file.slot);
-        let mut read = read_file(&file.dir, &file.name, &mut |data| {
+        let mut read = read_file(&file.dir, &file.name, reads > 0, &mut |data| {
             pieces.push(data, give);
             !stopped.load(Ordering::Acquire)
         })?;
         reads += 1;
-        if file.is_torn(&read) {
-            // Retry. Usually the file was only renamed, so the second read stores nothing new.
+        if file.is_torn(&read) || (read.has_grown && read.has_changed && reads == 1) {
+            // Retry. Usually the file was only renamed or appended to, so little new data is stored.
             if reads < READS_MAX && !stopped.load(Ordering::Acquire) {
                 continue;
             }

@@ -47,6 +47,14 @@ impl Files<'_> {
         let ask = || dir.open().is_ok_and(|dir| !dir.is_served_by_program());
         stat.nlink > 1 && *self.reliable.entry(stat.dev).or_insert_with(ask)
     }
+
+    /// True if other links wait for `slot`, but a different file was `opened` under that name.
+    fn is_replaced(&self, slot: Slot, opened: &Stat) -> bool {
+        let link = self.reading.get(&slot).and_then(|link| self.links.get(link));
+        let Some(Linked::Waiting(waiting)) = link else { return false };
+        // The creation time reveals a reused inode number.
+        waiting.iter().any(|(_, listed)| !listed.is_same_file(opened) || listed.btime != opened.btime)
+    }
 }
 
 impl<'c> Assembler<'_, '_, 'c> {
@@ -193,6 +201,9 @@ impl<'c> Assembler<'_, '_, 'c> {
             self.distrust(slot);
         }
         let entry = self.maker.file(&name, &read);
+        if self.files.is_replaced(slot, &read.stat) {
+            self.read_next_link(slot)?;
+        }
         if let Some(link) = self.files.reading.remove(&slot) {
             let read = Arc::new(read);
             let done = self.files.links.insert(link, Linked::Read(Arc::clone(&read)));
@@ -221,16 +232,21 @@ impl<'c> Assembler<'_, '_, 'c> {
         self.resolve(slot, EntryState::Fresh(Box::new(entry)))
     }
 
-    fn file_failed(&mut self, slot: Slot, error: SysError) -> Result<(), BackupError> {
+    /// Reads a hard-linked file through its next link, because `slot` is unreadable or was replaced.
+    fn read_next_link(&mut self, slot: Slot) -> Result<(), BackupError> {
         if let Some(link) = self.files.reading.remove(&slot)
             && let Some(Linked::Waiting(mut waiting)) = self.files.links.remove(&link)
             && let Some((next, _)) = waiting.pop()
         {
-            // Try another hard link, which may be readable even though this one is not.
             self.files.reading.insert(next.slot, link);
             self.files.links.insert(link, Linked::Waiting(waiting));
             self.context.jobs.send(Job::Batch(vec![next])).map_err(|_| self.worker_error())?;
         }
+        Ok(())
+    }
+
+    fn file_failed(&mut self, slot: Slot, error: SysError) -> Result<(), BackupError> {
+        self.read_next_link(slot)?;
         self.files.previous.remove(&slot);
         let is_source = self.files.sources.remove(&slot);
         self.untaken(slot, error, is_source)
