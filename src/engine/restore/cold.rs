@@ -22,6 +22,8 @@ const NAP: Duration = Duration::from_millis(200);
 const POLL_MIN: Duration = Duration::from_secs(15);
 /// Longest interval between two queries to the store.
 const POLL_MAX: Duration = Duration::from_secs(300);
+/// Maximum rounds of requests. Each costs money, and short-lived copies may never all be readable at once.
+const ROUNDS_MAX: usize = 3;
 
 /// A pack that a plan needs and that cannot be read yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -136,6 +138,26 @@ pub fn warm_up(
 
 /// Warms up the packs in `cold`, a subset of `read`. Each is removed from `cold` once it is readable.
 pub fn warm(
+    source: &dyn Source,
+    read: &[PackRef],
+    cold: &mut Vec<ColdPack>,
+    warming: &Warming<'_>,
+) -> Result<(), RestoreError> {
+    if cold.is_empty() || !warming.waits {
+        return warm_once(source, read, cold, warming);
+    }
+    for _ in 0..ROUNDS_MAX {
+        warm_once(source, read, cold, warming)?;
+        // Copies that were readable earlier may have expired during the wait.
+        *cold = find(source, read)?;
+        if cold.is_empty() {
+            return Ok(());
+        }
+    }
+    Err(RestoreError::Cold { counts: ColdCounts::of(cold) })
+}
+
+fn warm_once(
     source: &dyn Source,
     read: &[PackRef],
     cold: &mut Vec<ColdPack>,

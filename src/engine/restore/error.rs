@@ -31,6 +31,8 @@ pub enum RestoreError {
     },
     #[error(transparent)]
     Pattern(#[from] FilterError),
+    #[error("this machine has no {what} {name:?}; create the {what}, or give --map-{what} a numeric id")]
+    UnknownOwner { what: &'static str, name: String },
     /// The snapshot has more entries or chunks than one restore can handle.
     #[error("the snapshot has more than {limit} {what}; restore it in parts")]
     TooMuch {
@@ -66,9 +68,10 @@ impl RestoreError {
         match self {
             RestoreError::Source(error) => error.kind,
             RestoreError::Target(error) => error.kind(),
-            RestoreError::Missing(_) | RestoreError::Nothing { .. } | RestoreError::Pattern(_) => {
-                ErrorKind::Usage
-            }
+            RestoreError::Missing(_)
+            | RestoreError::Nothing { .. }
+            | RestoreError::Pattern(_)
+            | RestoreError::UnknownOwner { .. } => ErrorKind::Usage,
             RestoreError::Cold { .. } => ErrorKind::Waiting,
             RestoreError::Interrupted => ErrorKind::Interrupted,
             _ => ErrorKind::Failed,

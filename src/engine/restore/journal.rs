@@ -123,6 +123,8 @@ impl Past {
                 (Some("boot"), Some(id)) => {
                     same_boot = Some(id) == boot;
                     past.rebooted |= !same_boot;
+                    // Each run lists the kept files afresh: the user may have deleted some between runs.
+                    past.kept.clear();
                 }
                 (Some("target"), _) => past.made_target = true,
                 (Some("kept"), Some(hash)) => past.kept.extend(hex::decode::<16>(hash)),
@@ -189,10 +191,8 @@ impl Journal {
         if made_target {
             lines.extend_from_slice(b"target made\n");
         }
-        if !resumed {
-            for hash in kept {
-                lines.extend_from_slice(format!("kept {}\n", hex::encode(&hash)).as_bytes());
-            }
+        for hash in kept {
+            lines.extend_from_slice(format!("kept {}\n", hex::encode(&hash)).as_bytes());
         }
         let state = Mutex::new(open().map(|file| (file, lines)));
         let journal = Self { path: path.to_path_buf(), state };
@@ -245,12 +245,12 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("restores/x.journal");
         let time = Timestamp { seconds: -5, nanos: 7 };
-        let journal = Journal::open(&path, false, true, [path_hash(b"/kept")].into_iter()).unwrap();
+        let journal = Journal::open(&path, false, true, [path_hash(b"/a")].into_iter()).unwrap();
         journal.done(b"/a", 10, time).unwrap();
         journal.flush().unwrap();
         drop(journal);
         std::fs::OpenOptions::new().append(true).open(&path).unwrap().write_all(b"done 12").unwrap();
-        let journal = Journal::open(&path, true, false, std::iter::empty()).unwrap();
+        let journal = Journal::open(&path, true, false, [path_hash(b"/kept")].into_iter()).unwrap();
         journal.done(b"/b", 11, time).unwrap();
         journal.flush().unwrap();
         let past = Past::read(&path).unwrap();

@@ -43,14 +43,17 @@ impl Walk<'_> {
         self.found.items.get_mut(item).replaces =
             there.as_ref().is_some_and(|stat| action == Action::Create || entry.kind != stat.kind);
         self.found.grants_power |= is_device(entry.kind) || has_powers(entry);
-        if action == Action::Kept {
+        let guarded = dir.zip(there.as_ref()).filter(|_| self.options.overwrite == Overwrite::Never);
+        if action == Action::Kept
+            || guarded.is_some_and(|(dir, stat)| self.keep_unless_remnant(item, entry, dir, stat))
+        {
             return Ok(());
         }
         if let Some(fault) = &entry.fault
             && matches!(action, Action::Create | Action::Update)
             && (there.is_some() || is_closed)
         {
-            let why = "the snapshot does not have all of it, so what is there is kept";
+            let why = "the existing file is kept, because the snapshot's copy is incomplete";
             self.refuse(item, format!("{why}: {}", show_path(fault.as_bytes())));
             return Ok(());
         }
@@ -78,7 +81,18 @@ impl Walk<'_> {
         {
             self.shared.push(Shared { item, identity, stat });
         }
-        match (action, dir.zip(there)) {
+        self.plan_contents(item, entry, dir.zip(there))
+    }
+
+    /// Places the chunks of a file that must be written, or compared with the `existing` file.
+    fn plan_contents(
+        &mut self,
+        item: u32,
+        entry: &Entry,
+        existing: Option<(&DirHandle, Stat)>,
+    ) -> Result<(), RestoreError> {
+        let action = self.found.items.get(item).action;
+        match (action, existing) {
             _ if entry.kind != EntryKind::File => Ok(()),
             (Action::Create | Action::Update, _) => self.place_contents(item, entry),
             (Action::Unchanged | Action::Metadata, Some((dir, stat))) if self.is_doubtful(entry, &stat) => {
@@ -132,8 +146,8 @@ impl Walk<'_> {
 
     fn action(&self, entry: &Entry, dir: Option<&DirHandle>, there: Option<&Stat>) -> Action {
         let Some(stat) = there else { return Action::Create };
-        let ours = self.past.is_some_and(|past| !past.was_kept(&self.path));
-        if self.options.overwrite == Overwrite::Never && !ours {
+        let may_be_ours = self.past.is_some_and(|past| !past.was_kept(&self.path));
+        if self.options.overwrite == Overwrite::Never && !may_be_ours {
             return Action::Kept;
         }
         if entry.kind != stat.kind {

@@ -36,6 +36,7 @@ pub mod options;
 mod outcome;
 pub mod owners;
 pub mod plan;
+mod remnants;
 mod report;
 pub mod repository;
 mod rules;

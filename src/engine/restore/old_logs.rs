@@ -59,8 +59,7 @@ pub fn find(plan: &RestorePlan) -> Vec<InUse> {
         let file = plan.target.join(OsStr::from_bytes(main.strip_prefix(b"/").unwrap_or(&main)));
         let next = if file.exists() {
             format!(
-                "open the database once with `sqlite3 {} .schema`, which takes them in, and copy it if you \
-             need them",
+                "apply the log with `sqlite3 {} .schema`, and copy the database if you need those changes",
                 shell(&file.to_string_lossy())
             )
         } else {

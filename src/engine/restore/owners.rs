@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use crate::repo::lookup::look_up;
+use crate::restore::error::RestoreError;
 use crate::restore::items::Owner;
 use crate::restore::options::{OwnerMode, OwnerPolicy};
 use crate::restore::source::{Origin, Source};
@@ -24,6 +25,16 @@ pub type Ids = (Option<u32>, Option<u32>);
 impl Resolver {
     pub fn new(policy: &OwnerPolicy) -> Self {
         Self { policy: policy.clone(), names: Owners::new(), may_give: process::is_root() }
+    }
+
+    /// Fails if the policy maps to a user or group that this machine does not have.
+    pub fn check(&self) -> Result<(), RestoreError> {
+        let check = |what, table: &[(String, String)], look_up: &dyn Fn(&str) -> Option<u32>| {
+            let unknown = table.iter().find(|(_, to)| to.parse::<u32>().is_err() && look_up(to).is_none());
+            unknown.map_or(Ok(()), |(_, name)| Err(RestoreError::UnknownOwner { what, name: name.clone() }))
+        };
+        check("user", &self.policy.users, &|name| self.names.uid_of(name))?;
+        check("group", &self.policy.groups, &|name| self.names.gid_of(name))
     }
 
     /// True if owners are restored at all.

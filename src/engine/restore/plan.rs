@@ -11,6 +11,7 @@ use crate::restore::incomplete::Incomplete;
 use crate::restore::items::{Action, Item, Items};
 use crate::restore::journal::{self, Past};
 use crate::restore::options::RestoreOptions;
+use crate::restore::owners::Resolver;
 use crate::restore::schedule::{BlockRef, Schedule};
 use crate::restore::source::{Origin, PackRef, Source};
 use crate::restore::strays::Deletion;
@@ -97,6 +98,7 @@ pub fn plan(
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
 ) -> Result<RestorePlan, RestoreError> {
+    Resolver::new(&options.owners).check()?;
     monitor.event(Event::Stage("planning"));
     let journal = journal::path_of(options, &source.repository_id(), origin.snapshot);
     let past = if options.resume { Past::read(&journal) } else { None };

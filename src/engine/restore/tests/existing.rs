@@ -304,3 +304,35 @@ fn verifying_reads_files_that_look_unchanged_and_leaves_right_ones_untouched() {
     assert_eq!((place.read("evil"), place.read("new")), (b"good".to_vec(), b"new".to_vec()));
     assert_eq!(changed(), before);
 }
+
+#[test]
+fn a_resumed_restore_that_may_not_overwrite_keeps_what_the_user_wrote_in_between() {
+    let data = noise(200_000, 1);
+    let torn = [&data[..70_001], &[0; 129_999]].concat();
+    // Contents and mode at the target, whether the file is restored, and whether it is reported.
+    for (found, mode, is_restored, refused) in [
+        (&b"mine"[..], 0o644, false, 0),
+        (b"mine", 0o600, false, 0),
+        (&noise(200_000, 2), 0o644, false, 0),
+        (&noise(200_000, 2), 0o600, false, 1),
+        (&data[..100], 0o644, false, 1),
+        (&data[..100], 0o600, true, 0),
+        (b"", 0o600, true, 0),
+        (&torn, 0o600, true, 0),
+    ] {
+        let mut world = World::default();
+        let entries = vec![world.file("a", &data), world.file("b", b"theirs")];
+        let origin = world.origin(entries);
+        let place = Place::new();
+        let options = RestoreOptions { overwrite: Overwrite::Never, workers: 1, ..place.options.clone() };
+        world.interrupt_after = Some((1, Interrupt::default()));
+        world.restore(&origin, &options).unwrap_err();
+        place.put("a", found);
+        std::fs::set_permissions(place.target.join("a"), PermissionsExt::from_mode(mode)).unwrap();
+        symlink("a", place.target.join("b")).unwrap();
+        world.interrupt_after = None;
+        assert_eq!(world.restore(&origin, &options).unwrap().refused, refused);
+        assert!(place.read("a") == if is_restored { &data } else { found }, "{} {mode:o}", found.len());
+        assert!(place.target.join("b").is_symlink());
+    }
+}

@@ -219,3 +219,16 @@ fn an_owner_that_cannot_be_set_makes_the_restore_partial() {
     options.owners.mode = OwnerMode::None;
     assert_eq!(world.restore(&origin, &options).unwrap().kind(), None, "owners were not asked for");
 }
+
+#[test]
+fn mapping_to_an_unknown_user_or_group_is_refused() {
+    let mut world = World::default();
+    let origin = world.origin(vec![entry("a", EntryKind::File)]);
+    for (user, group, is_known) in [("nosuch", "7", false), ("7", "nosuch", false), ("root", "4321", true)] {
+        let mut place = Place::new();
+        place.options.owners.users = vec![("root".into(), user.into())];
+        place.options.owners.groups = vec![("root".into(), group.into())];
+        let refusal = world.plan(&origin, &place.options).err().map(|error| error.kind());
+        assert_eq!(refusal, (!is_known).then_some(ErrorKind::Usage));
+    }
+}

@@ -25,6 +25,7 @@ use crate::restore::options::RestoreOptions;
 use crate::restore::plan::{RestorePlan, plan};
 use crate::restore::source::{Origin, PackRef, Source, SourceError};
 use crate::restore::summary::RestoreSummary;
+use crate::store::archive::{ArchiveClass, WarmUp, Warmth};
 
 /// Size at which a block is full.
 const BLOCK_BYTES: usize = 64 << 10;
@@ -51,6 +52,8 @@ pub struct World {
     pub interrupt_after: Option<(usize, Interrupt)>,
     /// If set, reads wait for each other.
     pub meeting: Option<Meeting>,
+    /// Batches of cold packs. A request warms up the first batch, and meanwhile the next batch expires.
+    pub cold: Mutex<Vec<Vec<usize>>>,
     /// Called before each fetch.
     pub on_read: Option<Box<dyn Fn() + Send + Sync>>,
 }
@@ -300,6 +303,23 @@ impl Source for World {
         let block = Decompressor::new().ok()?.decompress(frame, place.raw_len as usize).ok()?;
         let chunk = block.get(place.offset as usize..)?.get(..place.len as usize)?;
         (World::id_of(chunk) == *id).then(|| Bytes::copy_from_slice(chunk))
+    }
+
+    fn warmth(&self, packs: &[PackRef]) -> Result<Vec<Warmth>, SourceError> {
+        let cold = self.cold.lock().unwrap().first().cloned().unwrap_or_default();
+        let of = |pack: &PackRef| {
+            if cold.contains(&pack_number(&pack.name)) {
+                Warmth::Cold(ArchiveClass::Glacier)
+            } else {
+                Warmth::Warm
+            }
+        };
+        Ok(packs.iter().map(of).collect())
+    }
+
+    fn warm_up(&self, _: &[PackRef], _: WarmUp) -> Result<(), SourceError> {
+        self.cold.lock().unwrap().remove(0);
+        Ok(())
     }
 
     fn chunk_id(&self, plain: &[u8]) -> ChunkId {
