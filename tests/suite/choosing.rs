@@ -335,3 +335,14 @@ fn the_first_backup_of_a_second_machine_hides_nothing_of_the_first() {
     let run = on(&world, "c", &["rescue", "web", "--target", "/", "--dry-run"]);
     assert!(run.status == Some(2) && run.stderr.contains("can replace one host only"), "{run:?}");
 }
+
+#[test]
+fn a_local_time_that_occurs_twice_means_the_first() {
+    let world = World::new();
+    for (local, utc) in [("2025-10-26 02:30", "2025-10-26 00:30"), ("2025-10-26 03:00", "2025-10-26 02:00")] {
+        let mut command = world.command(&["backup", "identity", "--time", local]);
+        assert!(command.env("TZ", "CET-1CEST,M3.5.0,M10.5.0/3").output().unwrap().status.success());
+        let listed = world.run(&["snapshots"]);
+        assert!(listed.stdout.contains(utc), "{listed:?}");
+    }
+}

@@ -227,7 +227,7 @@ fn hosts_share_data_within_a_group_and_with_everybody_once_it_was_verified() {
     assert!(new_bytes(&world, "two") < 10_000, "it relies on its group");
     assert!(new_bytes(&world, "db") > 900_000, "it relies on nobody");
     let check = world.run(&["check", "--read-data"]);
-    assert!(check.status == Some(0) && check.stdout.contains("all hosts can rely on them"), "{check:?}");
+    assert!(check.status == Some(0) && check.stdout.contains("available to all hosts"), "{check:?}");
     assert!(new_bytes(&world, "late") < 10_000, "a restorer has read it");
     // What several said of the packs is said once after the next collection.
     assert_eq!(world.run(&["forget", "latest@db"]).status, Some(0));

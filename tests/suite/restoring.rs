@@ -155,7 +155,7 @@ fn in_place_latest_never_means_another_machine() {
     back_up("another's", &["--host", "web1"]);
     let (status, text, told) = restore("latest", &[]);
     assert_eq!((status, text.as_str()), (Some(2), "broken"), "{told}");
-    assert!(told.contains("latest is web1's, and this is ") && told.contains("write latest@web1"), "{told}");
+    assert!(told.contains("of web1, but this host is ") && told.contains("write latest@web1"), "{told}");
     back_up("own", &[]);
     back_up("another's newest", &["--host", "web1"]);
     for (name, more, text) in [

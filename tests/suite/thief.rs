@@ -224,6 +224,8 @@ fn a_thief_with_a_writers_key_harms_nobody_else_and_nothing_new_of_his_counts_on
     (105..110).for_each(|number| thief.forge_dated("db1", "db1", id_of("db1", number), 0, earlier));
     let listed = world.run(&["snapshots", "--host", "db1"]);
     assert!(listed.stderr.contains("10 snapshots of db1 not listed"), "{listed:?}");
+    let checked = format!("{:?}", world.run(&["check"]));
+    assert!(checked.contains("10 snapshots of db1 not listed"), "{checked}");
     assert!(!listed.stdout.contains("64646464") && !listed.stdout.contains("69696969"), "{listed:?}");
 
     // The owner clears up, and loses nothing by that either.

@@ -4,7 +4,7 @@
 //! 2026-12-01" searches up to the end of that day, and "modified since 2026-12-01" starts at its beginning.
 
 use chrono::{DateTime, Datelike as _, Days, Local, LocalResult, NaiveDate, NaiveDateTime, NaiveTime};
-use chrono::{TimeDelta, TimeZone as _, Weekday};
+use chrono::{TimeDelta, TimeZone, Weekday};
 
 use crate::base::time::Timestamp;
 
@@ -88,13 +88,21 @@ fn day_of(words: &[&str], today: NaiveDate) -> Option<NaiveDate> {
 }
 
 /// Seconds since 1970 at a local time; the first of two if clocks are set back.
-fn local(time: NaiveDateTime) -> Result<i64, String> {
-    match Local.from_local_datetime(&time) {
-        LocalResult::Single(time) | LocalResult::Ambiguous(time, _) => Ok(time.timestamp()),
-        LocalResult::None => {
-            Err(format!("{time} does not exist in this time zone: the clocks are set forward then"))
-        }
+pub fn seconds_in(zone: &impl TimeZone, time: NaiveDateTime) -> Option<i64> {
+    match zone.from_local_datetime(&time) {
+        // `Local` orders the pair by offset, and also returns a pair for the second after the repeated hour.
+        LocalResult::Ambiguous(one, other) => [one, other]
+            .iter()
+            .filter(|found| found.with_timezone(zone).naive_local() == time)
+            .map(DateTime::timestamp)
+            .min(),
+        found => found.single().map(|found| found.timestamp()),
     }
+}
+
+fn local(time: NaiveDateTime) -> Result<i64, String> {
+    seconds_in(&Local, time)
+        .ok_or_else(|| format!("{time} does not exist in this time zone: the clocks are set forward then"))
 }
 
 /// The beginning of a day, which is later than midnight if clocks are set forward then.

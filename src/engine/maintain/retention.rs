@@ -279,7 +279,7 @@ impl Judging<'_> {
                 let how = if is_half { "half" } else { "nine tenths" };
                 self.reasons[at].push(format!("the last before the source shrank to less than {how}"));
                 if let Some(witness) = witness.filter(|at: &usize| !is_half && self.reasons[*at].is_empty()) {
-                    self.reasons[witness].push("shows that something was missing".into());
+                    self.reasons[witness].push("incomplete backup from when the source shrank".into());
                 }
             }
             newer = newer.max(Some(bytes));

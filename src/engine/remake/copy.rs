@@ -301,8 +301,7 @@ fn transfer(
 fn with_losses(attachments: &[Attachment], lost: &Losses) -> Vec<Attachment> {
     let mut attachments = attachments.to_vec();
     for attachment in &mut attachments {
-        let below = format!("{}/", attachment.path);
-        if let Some(loss) = lost.named.iter().find(|loss| loss.path.starts_with(&below)) {
+        if let Some(loss) = lost.of_attachment(&attachment.path) {
             attachment.fault.get_or_insert_with(|| format!("{}: {}", loss.path, loss.why));
         }
     }

@@ -1,5 +1,7 @@
 //! Builds the trees of a copy from the results of the walk and the readers, in order.
 
+use std::path::{Path, PathBuf};
+
 use crate::backup::error::BackupError;
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::{Event, Monitor};
@@ -9,6 +11,7 @@ use crate::remake::contents::{Contents, Unusable};
 use crate::remake::error::RemakeError;
 use crate::remake::sink::Sink;
 use crate::remake::source::Mark;
+use crate::repo::attachment;
 use crate::repo::lookup::show;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::tree::{ChunkList, Entry, LeftOut, TreeError, encode_entry};
@@ -29,6 +32,29 @@ pub struct Loss {
 pub struct Losses {
     pub named: Vec<Loss>,
     pub count: u64,
+    /// All losses in the attachments' directory.
+    #[serde(skip)]
+    attached: Vec<Loss>,
+}
+
+impl Losses {
+    fn add(&mut self, loss: Loss) {
+        self.count += 1;
+        if loss.path.split('/').nth(1) == Some(attachment::DIRECTORY) {
+            self.attached.push(loss.clone());
+        }
+        if self.named.len() < NAMED_MAX {
+            self.named.push(loss);
+        }
+    }
+
+    /// The first loss at, below or above the attachment's directory `path`.
+    pub fn of_attachment(&self, path: &str) -> Option<&Loss> {
+        let path = PathBuf::from(show(path.as_bytes()));
+        self.attached
+            .iter()
+            .find(|loss| path.starts_with(&loss.path) || Path::new(&loss.path).starts_with(&path))
+    }
 }
 
 /// A directory that is being rebuilt.
@@ -178,10 +204,22 @@ impl<'b, 's> Rebuild<'b, 's> {
     }
 
     fn lose(&mut self, name: &[u8], why: String) {
-        self.losses.count += 1;
-        if self.losses.named.len() < NAMED_MAX {
-            let path = show(&[&self.path, &b"/"[..], name].concat());
-            self.losses.named.push(Loss { path, why });
+        let path = show(&[&self.path, &b"/"[..], name].concat());
+        self.losses.add(Loss { path, why });
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Loss, Losses, NAMED_MAX};
+
+    #[test]
+    fn a_loss_at_above_or_below_an_attachment_is_found_after_any_number_of_others() {
+        for (end, is_hit) in [("", true), ("/db/main", true), ("/db/main/dump", true), ("/db/main2", false)] {
+            let mut losses = Losses::default();
+            (0..NAMED_MAX).for_each(|_| losses.add(Loss { path: "/.a".into(), why: String::new() }));
+            losses.add(Loss { path: format!("/.lifeboat{end}"), why: String::new() });
+            assert_eq!(losses.of_attachment("/.lifeboat/db/main").is_some(), is_hit, "{end}");
         }
     }
 }

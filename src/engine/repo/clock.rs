@@ -36,7 +36,7 @@ pub fn ahead(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<S
     let last = known.filter(is_earlier).max()?;
     (last.seconds < now.seconds - PAUSE_SECONDS).then(|| {
         let (now, last) = (format::timestamp(now), format::timestamp(last));
-        format!("this machine's clock says {now}, and the backup before this week is of {last}: is it right?")
+        format!("this machine's clock says {now}, over a year after the backup of {last}; check the clock")
     })
 }
 

@@ -15,13 +15,14 @@ use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::repo::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New};
 use crate::repo::open::Repository;
+use crate::store::key::Key;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
 
 /// The prefix of the records, which are numbered.
 const PLACE: [&str; 2] = ["checks", "damage"];
-/// Maximum records examined, newest first. Some may be invalid, as any role can write here.
-const LOOKED_AT_MAX: usize = 16;
+/// Maximum retries when concurrent checks take the next number first.
+const RETRIES_MAX: u32 = 16;
 const FILE_MAX_BYTES: u64 = 64 << 20;
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -68,7 +69,7 @@ fn file(repository: &Repository) -> PathBuf {
 
 /// The known damage of `repository`. Unreadable records are ignored, because backups must continue.
 pub fn load(repository: &Repository) -> KnownDamage {
-    let mut known = match newest(repository) {
+    let mut known = match list(repository).and_then(|keys| newest(repository, &keys)) {
         Ok(found) => found.map(|(_, known)| known).unwrap_or_default(),
         Err(error) => {
             let why = std::error::Error::source(&error).map_or_else(String::new, |why| format!(": {why}"));
@@ -85,13 +86,23 @@ pub fn load(repository: &Repository) -> KnownDamage {
     known
 }
 
-/// The newest valid record, with its number.
-fn newest(repository: &Repository) -> Result<Option<(u32, KnownDamage)>, EvidenceError> {
+/// The numbered objects. Any role can write here, so any number of them may be invalid.
+fn list(repository: &Repository) -> Result<BTreeMap<u32, Key>, EvidenceError> {
+    let directory = directory();
+    let numbered = |key: Key| {
+        let name = key.as_str().strip_prefix(&directory)?;
+        Some((name.parse().ok().filter(|number| format!("{number:08}") == name)?, key))
+    };
+    Ok(evidence::list(repository.client(), &directory)?.into_iter().filter_map(numbered).collect())
+}
+
+/// The newest valid record among `keys`, with its number.
+fn newest(
+    repository: &Repository,
+    keys: &BTreeMap<u32, Key>,
+) -> Result<Option<(u32, KnownDamage)>, EvidenceError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let keys = evidence::list(client, &directory())?;
-    for key in keys.iter().rev().take(LOOKED_AT_MAX) {
-        let number = key.as_str().strip_prefix(&directory()).and_then(|number| number.parse().ok());
-        let Some(number) = number else { continue };
+    for (&number, key) in keys.iter().rev() {
         match evidence::get::<KnownDamage>(client, keyring, key) {
             Ok(found) if evidence::require_signer(&found, Role::Maintainer).is_ok() => {
                 return Ok(Some((number, found.record.body)));
@@ -135,18 +146,20 @@ fn publish(
 ) -> Result<(), EvidenceError> {
     let mut attempts = 0;
     loop {
-        let (number, last) = newest(repository)?.unwrap_or_default();
+        let keys = list(repository)?;
+        let (number, last) = newest(repository, &keys)?.unwrap_or_default();
         let all = last.clone().updated(before, known);
         if all == last {
             return Ok(());
         }
-        // Skip ahead on each retry: an unauthorised role may have taken the next numbers.
-        let name = format!("{:08}", number.saturating_add(1 + attempts));
+        // An unauthorised role may have taken the next numbers. Retries skip ahead in case the listing lags.
+        let free = (number.saturating_add(1 + attempts)..u32::MAX).find(|next| !keys.contains_key(next));
+        let name = format!("{:08}", free.unwrap_or(u32::MAX));
         let key = evidence::key(EVIDENCE_PREFIX, &[PLACE[0], PLACE[1], &name])?;
         let new = New { key: &key, audience: Audience::Everyone, host, time };
         match evidence::put(repository.client(), repository.keyring(), &new, &all) {
             // Another check took this number first.
-            Err(EvidenceError::Taken { .. }) if attempts < LOOKED_AT_MAX as u32 => attempts += 1,
+            Err(EvidenceError::Taken { .. }) if attempts < RETRIES_MAX => attempts += 1,
             put => return put,
         }
     }

@@ -82,8 +82,11 @@ pub fn slot_name(key: &str) -> Option<&str> {
 pub fn is_removed(key: &str, listed: &HashSet<&str>) -> bool {
     let slot = key.strip_prefix(PREFIX).and_then(|name| name.rsplit_once('.')).map(|(slot, _)| slot);
     let is_gone = slot.is_some_and(|slot| !listed.contains(&*format!("{PREFIX}{slot}{SUFFIX}")));
-    let mut slots = listed.iter().filter_map(|key| SlotName::parse(slot_name(key)?));
-    is_gone && slots.any(|slot| slot.is_restorer())
+    is_gone && listed.iter().any(|key| is_restorer_slot(key))
+}
+
+pub fn is_restorer_slot(key: &str) -> bool {
+    slot_name(key).and_then(SlotName::parse).is_some_and(|slot| slot.is_restorer())
 }
 
 /// The kind of recipient in the slot's header: `passphrase`, `age`, `ssh-ed25519`, `ssh-rsa` or a plugin.

@@ -203,7 +203,7 @@ pub enum SnapshotError {
     #[error("no snapshot is that old; the oldest is {oldest}")]
     TooOld { oldest: String },
     /// This machine's files would be overwritten from another host's snapshot.
-    #[error("{spec} is {host}'s, and this is {own}: write {full}")]
+    #[error("{spec} is a snapshot of {host}, but this host is {own}; to use it anyway, write {full}")]
     Foreign { spec: String, host: String, own: String, full: String },
     /// The time in a snapshot name is invalid.
     #[error("there is no snapshot {spec}: {why}")]

@@ -6,7 +6,7 @@
 //! another stopped is merged with it once the earlier one has been silent for two weeks. All code that groups
 //! snapshots by host uses this rule, so that retention, look-up and rescue agree.
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs;
 use std::path::Path;
 
@@ -89,14 +89,14 @@ fn short(text: &str) -> String {
     hex::encode(&hash.as_bytes()[..8])
 }
 
+/// The system part and the hardware part of an id.
+fn parts(id: &str) -> (&str, Option<&str>) {
+    id.split_once(HARDWARE).map_or((id, None), |(system, hardware)| (system, Some(hardware)))
+}
+
 /// True if two ids can belong to one machine. An id generated without root privileges lacks the hardware
 /// part, which is then not compared.
 pub fn is_same(one: &str, other: &str) -> bool {
-    let parts = |id: &str| {
-        id.split_once(HARDWARE).map_or((id.to_owned(), None), |(system, hardware)| {
-            (system.to_owned(), Some(hardware.to_owned()))
-        })
-    };
     let ((one, hardware), (other, others)) = (parts(one), parts(other));
     one == other && hardware.zip(others).is_none_or(|(one, other)| one == other)
 }
@@ -150,13 +150,18 @@ fn spans(snapshots: &[&mut Snapshot]) -> Vec<Span> {
 /// A lineage: machines that replaced one another, and are treated as one.
 type Line<'a> = Vec<&'a Span>;
 
-/// Maps each machine id to its lineage's name, a prefix of the first id. Empty if there is one lineage.
+/// Maps each machine id to its lineage's unique name. Empty if there is one lineage.
 fn lines(spans: &[Span]) -> HashMap<String, String> {
     let newest = spans.iter().map(|span| span.last.seconds).max().unwrap_or(0);
     let is_passing = spans.iter().filter(|span| span.is_single).count() >= PASSING_MIN;
     let mut lines: Vec<Line<'_>> = Vec::new();
     for span in spans {
-        let is_own = |line: &Line<'_>| line.iter().any(|one| is_same(&one.machine, &span.machine));
+        // An id without a hardware part matches every clone, but must not join two clones.
+        let is_own = |line: &Line<'_>| {
+            let mut related =
+                line.iter().filter(|one| parts(&one.machine).0 == parts(&span.machine).0).peekable();
+            related.peek().is_some() && related.all(|one| is_same(&one.machine, &span.machine))
+        };
         let last = |at: &usize| lines[*at].iter().max_by_key(|one| one.last);
         let is_replaced = |at: &usize| {
             last(at).is_some_and(|last| {
@@ -174,9 +179,14 @@ fn lines(spans: &[Span]) -> HashMap<String, String> {
     if lines.len() < 2 {
         return HashMap::new();
     }
-    let mut names = HashMap::new();
+    let (mut names, mut taken) = (HashMap::new(), HashSet::new());
     for line in lines {
-        let name: String = line.iter().flat_map(|span| span.machine.chars()).take(NAME_CHARS).collect();
+        let first = &line[0].machine;
+        let mut name: String = first.chars().take(NAME_CHARS).collect();
+        // Clones share the start of their ids, so later clones add a hash of the whole id.
+        while !taken.insert(name.clone()) {
+            name.push_str(&short(first)[..NAME_CHARS]);
+        }
         names.extend(line.iter().map(|span| (span.machine.clone(), name.clone())));
     }
     names
@@ -201,7 +211,14 @@ mod tests {
         assert_eq!((&*names["aaaa1"], &*names["bbbb1"], &*names["cccc1"]), ("aaaa", "bbbb", "aaaa"));
         // A user's own backups on the same machine.
         assert!(lines(&[span("aaaa1.77", 1, 10), span("aaaa1", 5, 20)]).is_empty());
-        assert_eq!(lines(&[span("aaaa1.77", 1, 10), span("aaaa1.88", 5, 20)]).len(), 2);
+    }
+
+    #[test]
+    fn clones_get_different_names_even_beside_backups_without_a_hardware_id() {
+        let spans = [span("aaaa1", 0, 20), span("aaaa1.77", 1, 10), span("aaaa1.88", 5, 20)];
+        for names in [lines(&spans), lines(&spans[1..])] {
+            assert_ne!(names["aaaa1.77"], names["aaaa1.88"]);
+        }
     }
 
     #[test]

@@ -230,7 +230,7 @@ impl HttpClient {
             builder = builder.header(name, value);
         }
         // The library quotes the header, whose value may be secret, so its message is not used.
-        let unfit = |_| wrong("a header has characters that none can have".into());
+        let unfit = |_| wrong("a header contains invalid characters".into());
         let is_connected = Arc::new(AtomicBool::new(false));
         let agent = self.agent(&is_connected, if bare { self.options.redirects } else { 0 });
         let sent = if bare {
@@ -321,7 +321,7 @@ pub fn place_of(url: &str) -> String {
             let port = authority.port_u16().map(|port| format!(":{port}")).unwrap_or_default();
             format!("{scheme}://{}{port}", authority.host())
         }
-        None => "what is no URL".into(),
+        None => "an invalid URL".into(),
     }
 }
 

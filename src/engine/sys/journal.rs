@@ -257,7 +257,7 @@ fn read_all(file: &mut File, path: &Path) -> Result<Vec<u8>, JournalError> {
         Err(JournalError::Altered {
             place: shown(path),
             line: 1,
-            what: "is the first of a file that is too large",
+            what: "and the rest were not read, because the file is too large",
         })
     } else {
         Ok(bytes)

@@ -3,6 +3,8 @@
 use chrono::{DateTime, Local, NaiveDateTime, TimeDelta, TimeZone};
 use chrono_tz::Tz;
 
+use crate::base::moment::seconds_in;
+
 /// The time zone used to display and parse times.
 #[derive(Clone, Copy, Debug, Default)]
 pub enum Zone {
@@ -51,8 +53,7 @@ impl Zone {
 }
 
 fn seconds_of<Z: TimeZone>(zone: &Z, clock: NaiveDateTime) -> Option<i64> {
-    let found = |clock| zone.from_local_datetime(&clock).earliest();
+    let found = |clock| seconds_in(zone, clock);
     // A time in the hour skipped when clocks go forward is moved one hour later.
-    let time = found(clock).or_else(|| found(clock.checked_add_signed(TimeDelta::hours(1))?))?;
-    Some(time.timestamp())
+    found(clock).or_else(|| found(clock.checked_add_signed(TimeDelta::hours(1))?))
 }

@@ -16,7 +16,7 @@ use crate::maintain::check::segments::{Published, SEGMENT_ADVICE, Sessions};
 use crate::repo::chain;
 use crate::repo::damage::KnownDamage;
 use crate::repo::snapshot::{self, Snapshot, SnapshotError, host_for_key, snapshot_key};
-use crate::repo::visible::Visibility;
+use crate::repo::visible::{Visibility, tell_revoked};
 use crate::text::format;
 
 const DAMAGED_ADVICE: &str = "restore the object from another copy of the repository if there is one; \
@@ -76,8 +76,7 @@ pub fn check_snapshots(
         }
     }
     for id in missing {
-        let what =
-            "it was there when garbage was last collected, and nobody has deleted it by lifeboat since";
+        let what = "the snapshot existed at the last prune, and lifeboat has not deleted it since";
         let finding = findings.damage("snapshot-missing", format!("snapshot {id}"), what, CHAIN_ADVICE);
         findings.loses_snapshot(finding, &id.to_string());
     }
@@ -94,14 +93,23 @@ pub fn check_snapshots(
     }
     check_lone_sessions(&published.sessions, &hosts, findings);
     let mut snapshots: Vec<Snapshot> = hosts.into_values().flatten().map(|link| link.snapshot).collect();
+    remark_on(&snapshots, &visibility, findings);
     snapshots.retain(|snapshot| visibility.shows(snapshot));
-    let partial = snapshots.iter().filter(|snapshot| snapshot.faults > 0).count() as u64;
+    snapshots.sort_by_key(|snapshot| (snapshot.time, snapshot.sequence, snapshot.id));
+    Ok(snapshots)
+}
+
+/// Mentions snapshots that are incomplete, or hidden because their key was removed.
+fn remark_on(snapshots: &[Snapshot], visibility: &Visibility, findings: &mut Findings) {
+    let partial = snapshots.iter().filter(|one| visibility.shows(one) && one.faults > 0).count() as u64;
     if partial > 0 {
         let count = format::counted(partial, "snapshot was", "snapshots were");
         findings.remark(format!("{count} already incomplete when made or copied; see `lifeboat snapshots`"));
     }
-    snapshots.sort_by_key(|snapshot| (snapshot.time, snapshot.sequence, snapshot.id));
-    Ok(snapshots)
+    let revoked = snapshots.iter().filter(|one| visibility.is_revoked(one));
+    if let Some(text) = tell_revoked(&revoked.map(|one| one.host.as_str()).collect::<Vec<_>>()) {
+        findings.remark(text);
+    }
 }
 
 /// Checks the session's segments against the count and last hash recorded in the snapshot.

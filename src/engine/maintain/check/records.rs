@@ -8,8 +8,9 @@ use crate::base::error_kind::{ErrorKind, chain};
 use crate::maintain::check::Checking;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
-use crate::repo::evidence::{self, EVIDENCE_PREFIX, RUNBOOKS_PREFIX};
+use crate::repo::evidence::{self, EVIDENCE_PREFIX, EvidenceError, RUNBOOKS_PREFIX};
 use crate::repo::noted;
+use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::sys::parallel;
 
@@ -42,9 +43,21 @@ pub fn check_records(
     });
     for (key, error) in keys.iter().zip(read) {
         let Some(error) = error? else { continue };
-        // A key without the required role, or a record deleted since the listing, is not damage.
-        if error.kind() == ErrorKind::Damage {
-            findings.damage("record-damaged", key.as_str(), chain(&error), ADVICE);
+        let what = chain(&error);
+        let is_damage = match error {
+            EvidenceError::Store { source, .. } => match *source {
+                StoreError::Denied { .. } | StoreError::Cold { .. } => {
+                    findings.unchecked(what);
+                    continue;
+                }
+                error if error.is_of_one_object() => true,
+                error => return Err(error.into()),
+            },
+            // A key without the required role, or a record deleted since the listing, is not damage.
+            error => error.kind() == ErrorKind::Damage,
+        };
+        if is_damage {
+            findings.damage("record-damaged", key.as_str(), what, ADVICE);
         }
     }
     Ok(())
@@ -56,7 +69,7 @@ fn check_noted(history_dir: &Path, published: &BTreeSet<&str>, findings: &mut Fi
         findings.damage(
             "record-missing",
             key.as_str(),
-            "this machine has seen it here, but it is gone",
+            "this machine saw the record earlier, but it is gone",
             ADVICE,
         );
     }

@@ -9,6 +9,7 @@ use crate::base::time::Timestamp;
 use crate::maintain::check::fixture::{Fixture, SILENT, Spec, noise};
 use crate::maintain::check::report::{CheckReport, Finding, NO_LOSS, Severity};
 use crate::maintain::check::{CheckOptions, Checking, ReadData, check};
+use crate::repo::damage::{self, Kept, KnownDamage};
 use crate::repo::session::Session;
 use crate::repo::spare;
 use crate::repo::tree::EntryKind;
@@ -355,4 +356,29 @@ fn what_could_not_be_checked_is_told_with_the_reason() {
     fixture.client = Client::new(Arc::new(store)).unwrap();
     let report = run(&fixture, ReadData::None);
     assert!(report.unchecked.len() == 1 && report.unchecked[0].contains("no permission"), "{report:?}");
+}
+
+#[test]
+fn a_runbook_that_the_store_does_not_return_is_not_passed_over() {
+    let mut fixture = repository();
+    fixture.client.create(&Key::new("runbooks/a/1").unwrap(), "x".into()).unwrap();
+    let denied = FaultPlan::new(1).from(0, Fault::Deny).under("runbooks/a/1");
+    let store = FaultyStore::new(Arc::new(fixture.store.clone()), denied);
+    fixture.client = Client::new(Arc::new(store)).unwrap();
+    let report = run(&fixture, ReadData::None);
+    assert!(report.unchecked.iter().any(|text| text.contains("runbooks/a/1")), "{report:?}");
+}
+
+#[test]
+fn junk_objects_neither_hide_nor_block_the_damage_record() {
+    let fixture = Fixture::new();
+    for number in (1..40).chain(100..140) {
+        let key = Key::new(format!("evidence/checks/damage/{number:08}")).unwrap();
+        fixture.client.create(&key, "junk".into()).unwrap();
+    }
+    let (opened, before) = (fixture.open(), KnownDamage::default());
+    let known = KnownDamage { accepted: [("a".into(), [].into())].into(), ..before.clone() };
+    let kept = damage::save(opened.repository(), &before, &known, "one", Timestamp::default()).unwrap();
+    assert!(matches!(kept, Kept::InRepository), "{kept:?}");
+    assert_eq!(damage::load(opened.repository()), known);
 }

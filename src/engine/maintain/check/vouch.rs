@@ -67,10 +67,12 @@ impl Vouching {
         match &signed.failure {
             _ if signed.packs == 0 => {}
             None => {
-                findings.remark(format!("{count} of single hosts verified: all hosts can rely on them now"))
+                findings.remark(format!("{count} verified and now available to all hosts for deduplication"))
             }
             Some(why) => {
-                findings.remark(format!("{count} verified, but other hosts cannot be told so: {why}"));
+                findings.remark(format!(
+                    "{count} verified, but the result cannot be published to other hosts: {why}"
+                ));
             }
         }
     }

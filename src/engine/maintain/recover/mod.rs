@@ -6,9 +6,9 @@
 //! its delete markers, which costs nothing. If an object was overwritten, or its markers cannot be removed,
 //! its old version is read and written back.
 //!
-//! A key slot that was deleted was most likely removed on purpose: as long as the config and any slot still
-//! exist, it is only recovered on request. If the config is missing too, or was replaced, the repository was
-//! wiped, and all slots are recovered.
+//! A deleted key slot was most likely removed on purpose: as long as the config and a restorer's slot
+//! still exist, it is only recovered on request. Otherwise the repository was wiped, and all slots are
+//! recovered.
 
 pub mod copy;
 
@@ -25,6 +25,8 @@ use crate::maintain::lock::extend::{Trouble, trouble};
 use crate::maintain::lock::versions::is_ours;
 use crate::maintain::lock::{Context, LockError, Place, for_all};
 use crate::repo::config::CONFIG_KEY;
+use crate::repo::slots;
+use crate::repo::spare;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::past::{at, by_key};
@@ -69,7 +71,7 @@ pub struct Comparison {
     pub changed: Vec<Changed>,
     pub first_change: Option<Timestamp>,
     pub last_change: Option<Timestamp>,
-    /// Key slots that exist now and were not overwritten.
+    /// Restorers' key slots that exist now and were not overwritten.
     pub slots_now: u64,
     /// The config is missing or was changed.
     pub is_config_lost: bool,
@@ -84,11 +86,12 @@ impl Comparison {
         })
     }
 
-    /// Key slots that were removed while others still exist.
+    /// Key slots that were removed while others still exist, with their companion files and spare copies.
     pub fn removed_slots(&self) -> impl Iterator<Item = &Changed> {
-        let is_one = |one: &&Changed| one.change == Change::Deleted && is_slot(&one.key);
         let is_on_purpose = self.slots_now > 0 && !self.is_config_lost;
-        self.changed.iter().filter(move |_| is_on_purpose).filter(is_one)
+        let deleted = self.changed.iter().filter(move |one| is_on_purpose && one.change == Change::Deleted);
+        let names: Vec<&str> = deleted.clone().filter_map(|one| slots::slot_name(one.key.as_str())).collect();
+        deleted.filter(move |one| slot_of(&one.key).is_some_and(|slot| names.contains(&slot)))
     }
 
     /// True if anything was deleted or overwritten.
@@ -122,8 +125,11 @@ fn is_wanted(key: &Key) -> bool {
     is_ours(key) && !is_passing(key)
 }
 
-fn is_slot(key: &Key) -> bool {
-    key.as_str().starts_with("keys/")
+/// The name of the slot whose removal would delete the object `key`.
+fn slot_of(key: &Key) -> Option<&str> {
+    let original = spare::original_of(key.as_str()).unwrap_or(key.as_str());
+    let (slot, extension) = original.strip_prefix("keys/")?.rsplit_once('.')?;
+    (extension != "removed").then_some(slot)
 }
 
 /// Finds the objects that have changed since `time`.
@@ -140,7 +146,8 @@ pub fn compare(place: &Place, time: Timestamp) -> Result<Comparison, LockError> 
         }
         let changed = changed(versions, then);
         let is_good = changed.as_ref().is_none_or(|changed| changed.change == Change::Added);
-        found.slots_now += u64::from(is_slot(&versions[0].key) && !versions[0].is_marker && is_good);
+        found.slots_now +=
+            u64::from(slots::is_restorer_slot(versions[0].key.as_str()) && !versions[0].is_marker && is_good);
         if let Some(changed) = changed {
             if changed.change != Change::Added {
                 found.is_config_lost |= changed.key.as_str() == CONFIG_KEY;
@@ -156,8 +163,11 @@ pub fn compare(place: &Place, time: Timestamp) -> Result<Comparison, LockError> 
 /// The time just before the latest wave of losses (config, key slots or snapshots), if there was one.
 pub fn before_losses(place: &Place) -> Result<Option<Timestamp>, LockError> {
     let all = place.client.finish(place.vault()?.versions("")).map_err(LockError::Store)?;
-    let is_vital =
-        |key: &Key| key.as_str() == CONFIG_KEY || is_slot(key) || key.as_str().starts_with("snapshots/");
+    let is_vital = |key: &Key| {
+        key.as_str() == CONFIG_KEY
+            || key.as_str().starts_with("keys/")
+            || key.as_str().starts_with("snapshots/")
+    };
     let lost = |versions: &[ObjectVersion]| {
         let (newest, older) = versions.split_first()?;
         // These objects are write-once, so a second version means a deletion or an overwrite.

@@ -18,9 +18,10 @@ use crate::store::s3::S3Store;
 use crate::store::s3::tests::fake::Fake;
 
 const LOCK: &str = "&lock=governance&lock-for=10d";
+const SLOT: &str = "keys/restorer-a-01234567.age";
 const BODIES: [(&str, &str); 6] = [
     ("config", "the config"),
-    ("keys/a.age", "a slot"),
+    (SLOT, "a slot"),
     ("packs/00/a", "a pack"),
     ("packs/11/b", "another pack"),
     ("index/1", "a segment"),
@@ -103,7 +104,7 @@ fn what_a_thief_of_a_writers_credentials_deleted_and_overwrote_is_brought_back()
     assert!(!again.has_losses(), "{again:?}");
     // Objects that are written again are locked again.
     let vault = owner.vault().unwrap();
-    assert!(owner.client.finish(vault.retention(&key("keys/a.age"), None)).unwrap().is_some());
+    assert!(owner.client.finish(vault.retention(&key(SLOT), None)).unwrap().is_some());
 }
 
 #[test]
@@ -198,7 +199,7 @@ fn a_removed_key_slot_stays_away_unless_it_is_asked_for_or_none_is_left() {
     // Without any slot, nobody could open the recovered repository.
     fake.pass(10);
     owner.client.delete(&removed).unwrap();
-    owner.client.delete(&key("keys/a.age")).unwrap();
+    owner.client.delete(&key(SLOT)).unwrap();
     let done = bring_back(&owner, &compare(&owner, then).unwrap());
     assert!(done.left_out.is_empty() && done.unhidden == 2, "{done:?}");
 }
@@ -212,4 +213,21 @@ fn what_is_longer_than_anything_of_a_repository_is_not_taken_into_memory() {
     version.size = 3 << 30;
     let refused = read(&owner, vault, &version).unwrap_err();
     assert!(matches!(refused, StoreError::TooLarge { size, .. } if size == 3 << 30), "{refused}");
+}
+
+#[test]
+fn spare_copies_and_writers_slots_do_not_make_a_loss_look_like_a_removal() {
+    let others = ["keys/config.spare", "keys/generations/00000002", "keys/restorer-a-01234567.json"];
+    for lost in [&[SLOT][..], &others] {
+        let fake = Fake::locking();
+        let owner = filled(&fake);
+        for name in others.into_iter().chain(["keys/writer-b-01234567.age"]) {
+            owner.client.create(&key(name), Bytes::from_static(b"x")).unwrap();
+        }
+        let then = fake.time();
+        fake.pass(10);
+        lost.iter().for_each(|name| owner.client.delete(&key(name)).unwrap());
+        let done = bring_back(&owner, &compare(&owner, then).unwrap());
+        assert!(done.left_out.is_empty() && done.unhidden == lost.len() as u64, "{done:?}");
+    }
 }

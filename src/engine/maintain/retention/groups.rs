@@ -141,7 +141,7 @@ impl Group {
             }
             let is_forgotten = verdicts.iter().any(|one| one.id == id && one.is_forgotten);
             let is_forgotten = is_forgotten && !protected.contains(&old.id);
-            let why = format!("as {}, which takes its place", id.short());
+            let why = format!("same as its replacement, {}", id.short());
             verdicts.push(Verdict { id: old.id, is_forgotten, why });
         }
         verdicts

@@ -49,7 +49,7 @@ pub(super) fn extend(client: &Client, number: u32, public: &mut PublicHalves) ->
     let extended = PublicHalves { generations, ..public.clone() };
     let is_next = extended.is_sound() && extended.generations.len() == number as usize;
     if !is_next || !extended.generations.starts_with(&public.generations) {
-        return Err(damaged("its list of newer keys does not continue its own"));
+        return Err(damaged("its list of rotated keys does not match the earlier keys"));
     }
     *public = extended;
     Ok(())

@@ -125,7 +125,7 @@ impl Set {
                 }
                 let is_wanted = also.contains(key.as_str());
                 match if is_wanted { Standing::Live } else { census.judge(self, holders) } {
-                    Standing::Live => keys.push((rank(key), key.clone(), usual.unwrap_or(0))),
+                    Standing::Live => keys.push((key.clone(), usual.unwrap_or(0))),
                     Standing::Unjudged => unjudged += 1,
                     Standing::Extra => {}
                 }
@@ -137,30 +137,35 @@ impl Set {
                      not enough of those answer"
                 ));
             }
-            let bytes = keys.iter().map(|(_, _, size)| *size).fold(0, u64::saturating_add);
+            let bytes = keys.iter().map(|(_, size)| *size).fold(0, u64::saturating_add);
             filling.monitor.event(Event::Total { files: keys.len() as u64, bytes });
-            // Copy in dependency order: packs, then the index, then snapshots, and the config last.
-            keys.sort();
             let (before, count) = (filled.copied_objects, keys.len() as u64);
-            self.copy_all(*at, keys.into_iter().map(|(_, key, _)| key).collect(), filling, filled).await;
+            self.copy_all(*at, keys.into_iter().map(|(key, _)| key).collect(), filling, filled).await;
             filled.left_objects += count.saturating_sub(filled.copied_objects - before);
         }
         done
     }
 
-    /// Copies `keys`, several at a time, but completes all objects of one rank before the next.
+    /// Copies `keys`, several at a time, but completes all objects of one rank before the next. After a
+    /// failure, objects that may refer to the missing one are left for the next run.
     async fn copy_all(
         self: &Arc<Self>,
         at: usize,
-        keys: Vec<Key>,
+        mut keys: Vec<Key>,
         filling: &Filling<'_>,
         filled: &mut Filled,
     ) {
         let member = &self.members[at];
+        keys.sort_by_key(rank);
+        let mut failed: Option<Rank> = None;
         for batch in keys.chunk_by(|one, next| rank(one) == rank(next)).flat_map(|same| same.chunks(PARALLEL))
         {
             if filling.is_over() {
                 return;
+            }
+            let rank = rank(&batch[0]);
+            if rank != Rank::Other && failed.is_some_and(|failed| failed < rank && failed != Rank::Other) {
+                continue;
             }
             let mut copying = JoinSet::new();
             for key in batch.iter().cloned() {
@@ -186,13 +191,14 @@ impl Set {
                         filling.monitor.event(Event::Advance { files: 1, bytes });
                     }
                     Ok((key, Err(error))) => {
+                        failed = failed.or((!is_damage(&error)).then_some(rank));
                         is_down |= member.store().is_none() || !member.admits() && !member.is_misled();
                         if filled.failures.len() < FAILURES_MAX {
                             filled.failures.push(format!("{key}: {}", chain(&error)));
                         }
                     }
                     // The copy task died, so the object is still missing.
-                    Err(_) => {}
+                    Err(_) => failed = failed.or(Some(rank)),
                 }
             }
             if is_down {
@@ -243,7 +249,7 @@ impl Set {
         if spares.is_empty() {
             return Ok(false);
         }
-        let why = "its only copy within reach is damaged, or its spare copy is: `lifeboat repair` tells";
+        let why = "the only reachable copy does not match its spare copy; run `lifeboat repair`";
         Err(self.too_few(key, "copy", why.into()))
     }
 
@@ -314,12 +320,32 @@ impl Set {
     }
 }
 
-fn rank(key: &Key) -> usize {
+/// True if a copy failed because the source is damaged. Retrying cannot help, and one bad pack must not keep
+/// every snapshot off the replica.
+fn is_damage(error: &StoreError) -> bool {
+    match error {
+        StoreError::Quorum { action, .. } => *action == "copy",
+        StoreError::Io { action, .. } => *action == "read" && error.is_of_one_object(),
+        _ => matches!(error, StoreError::ShortRead { .. } | StoreError::TooLarge { .. }),
+    }
+}
+
+/// The order of copying: an object comes after the objects that it refers to.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Pack,
+    Index,
+    Other,
+    Snapshot,
+    Config,
+}
+
+fn rank(key: &Key) -> Rank {
     match key.as_str().split('/').next() {
-        Some("packs") => 0,
-        Some("index") => 1,
-        Some("config") => 4,
-        Some("snapshots" | "gc") => 3,
-        _ => 2,
+        Some("packs") => Rank::Pack,
+        Some("index") => Rank::Index,
+        Some("snapshots" | "gc") => Rank::Snapshot,
+        Some("config") => Rank::Config,
+        _ => Rank::Other,
     }
 }

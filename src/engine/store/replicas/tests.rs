@@ -143,6 +143,21 @@ fn drain(client: &Client) -> u64 {
     left
 }
 
+#[test]
+fn index_and_snapshots_wait_for_a_pack_that_could_not_be_copied() {
+    let (memories, mut stores) = memories(2);
+    let plan = FaultPlan::new(0).nth(0, Fault::Deny).under("packs/");
+    stores[0] = Arc::new(FaultyStore::new(stores[0].clone(), plan));
+    let client = client_of(stores);
+    let set = client.store().replicas().unwrap().set();
+    for name in ["index/1", "packs/00/1", "snapshots/h/1"] {
+        memories[0].create_now(&key(name), &body("sound")).unwrap();
+        set.missed(&set.members()[1], &key(name), Task::Put);
+    }
+    assert_eq!((drain(&client), memories[1].len()), (3, 0));
+    assert_eq!((drain(&client), memories[1].len()), (0, 3));
+}
+
 const NO_MORE: &std::collections::BTreeSet<String> = &std::collections::BTreeSet::new();
 
 #[test]

@@ -147,7 +147,7 @@ fn credentials_fault(answer: &Answer) -> Option<String> {
             ("does not accept the session token", "check AWS_SESSION_TOKEN, or unset it")
         }
         "MissingSecurityHeader" | "MissingAuthenticationToken" | "InvalidSecurity" => {
-            ("misses credentials", "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile")
+            ("received no credentials", "check AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the profile")
         }
         "AccountProblem" | "NotSignedUp" | "OptInRequired" => {
             ("refuses the account", "ask the account's owner")
@@ -186,11 +186,11 @@ where
     };
     let why = match kind {
         io::ErrorKind::ConnectionRefused => "connection refused".into(),
-        io::ErrorKind::TimedOut => "it does not answer".into(),
-        io::ErrorKind::NotFound => "there is no server of this name".into(),
-        io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable => "there is no way to it".into(),
+        io::ErrorKind::TimedOut => "the server does not answer".into(),
+        io::ErrorKind::NotFound => "the host name cannot be resolved".into(),
+        io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable => "no route to the server".into(),
         io::ErrorKind::ConnectionReset | io::ErrorKind::ConnectionAborted => {
-            "it closes the connection".into()
+            "the server closed the connection".into()
         }
         _ => innermost(error),
     };

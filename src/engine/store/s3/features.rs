@@ -37,7 +37,7 @@ pub struct Features {
 /// The result of locking an object for a moment.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RetentionTrial {
-    /// Whether the lock held; unknown if these credentials may not lock objects.
+    /// Whether the lock held; unknown if these credentials may not lock objects, or a request failed.
     pub honoured: Extra,
     /// How the lock failed, or why it could not be tested.
     pub fault: Option<String>,
@@ -48,6 +48,17 @@ pub struct RetentionTrial {
 }
 
 const TRIAL: Duration = Duration::from_secs(60);
+
+/// True if the server understood the request and rejected it. Servers differ in the code that they use.
+fn is_refusal(error: &StoreError) -> bool {
+    matches!(
+        error,
+        StoreError::Locked { .. }
+            | StoreError::Denied { .. }
+            | StoreError::Unsupported { .. }
+            | StoreError::Service { is_transient: false, .. }
+    )
+}
 
 impl S3Store {
     /// Finds the optional features. Keys beginning with `spare` must be unused; objects may remain there.
@@ -95,17 +106,30 @@ impl S3Store {
             Err(error) if error.is_transient() => return Err(error),
             Err(error) => Some(format!("its retention cannot be read: {error}")),
         };
-        if trial.fault.is_none() && self.retain(key, shorter).await.is_ok() {
+        // Only a refusal shows that the lock holds. Any other error proves nothing.
+        let mut unanswered = None;
+        let mut succeeds = |result: Result<(), StoreError>| {
+            let Err(error) = result else { return true };
+            if !is_refusal(&error) {
+                unanswered = Some(error);
+            }
+            false
+        };
+        if trial.fault.is_none() && succeeds(self.retain(key, shorter).await) {
             trial.fault = Some("a retention was shortened".to_owned());
         }
-        if trial.fault.is_none() && self.delete_version(key, &id).await.is_ok() {
+        if trial.fault.is_none() && succeeds(self.delete_version(key, &id).await) {
             trial.fault = Some("a locked version was deleted before its time".to_owned());
         }
         trial.honoured = if trial.fault.is_none() { Extra::Yes } else { Extra::No };
-        trial.can_bypass = self.delete_version_now(key, &id, true).await.is_ok();
+        trial.can_bypass = succeeds(self.delete_version_now(key, &id, true).await);
         if !trial.can_bypass && trial.honoured == Extra::Yes {
             self.delete_now(key).await?;
             trial.left = Some(key.clone());
+        }
+        if let Some(error) = unanswered.filter(|_| trial.honoured == Extra::Yes) {
+            trial.honoured = Extra::Unknown;
+            trial.fault = Some(format!("the lock could not be tested: {error}"));
         }
         Ok(trial)
     }

@@ -83,7 +83,7 @@ impl TargetDir {
             }
             Ok(rustix::fs::fchmod(file, Mode::from_raw_mode(0o600))?)
         };
-        close().map_err(|error| self.handle().error("close to others", name, error))
+        close().map_err(|error| self.handle().error("restrict access to", name, error))
     }
 
     /// Removes the default ACL that this new directory has inherited, so that its entries do not inherit it.
@@ -147,6 +147,6 @@ impl OpenedUp {
         let flags = |present| open_for_flags(&self.place).and_then(|file| flags::set(&file, present));
         let closed = self.flags.map_or(Ok(()), flags);
         let closed = closed.and(self.mode12.map_or(Ok(()), |mode12| self.set_mode(mode12)));
-        closed.map_err(|error| SysError::new("give its rights back to", self.path, error))
+        closed.map_err(|error| SysError::new("restore the permissions of", self.path, error))
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
-use super::fake::{Conditions, Fake};
+use super::fake::{Conditions, Fake, Fault};
 use super::{client, key};
 use crate::base::time::Timestamp;
 use crate::store::Store;
@@ -266,4 +266,19 @@ fn versions_of_a_bucket_that_keeps_none_are_its_objects() {
     let guard = client.finish(vault(&client).guard()).unwrap();
     assert_eq!((guard.versioning, guard.object_lock), (Some(false), Some(false)));
     assert_eq!(retention(&client, "config"), None);
+}
+
+#[test]
+fn a_server_error_is_no_proof_that_a_lock_holds() {
+    let is_untested = |earlier: &usize| {
+        let fake = Fake::locking();
+        let store = Arc::new(patient(fake.store("")));
+        let client = Client::new(store.clone()).unwrap();
+        // `WholeObject` affects only ranged reads, so the earlier requests succeed.
+        fake.fail(vec![Fault::WholeObject; *earlier]);
+        fake.fail([Fault::Error(503, "ServiceUnavailable", "")]);
+        let trial = client.finish(store.features(&key("probe/a"))).ok().and_then(|found| found.retention);
+        trial.is_some_and(|trial| trial.honoured == Extra::Unknown && trial.fault.unwrap().contains("tested"))
+    };
+    assert_eq!((0..14).filter(is_untested).count(), 3, "shortening, deleting and bypassing");
 }
