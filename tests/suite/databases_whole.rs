@@ -1,9 +1,14 @@
 //! Nothing of a database server is left out of its dump or of a restore without a word.
 
+use lifeboat::repo::attachment::{AttachedFile, Attachment};
+use lifeboat::system::action::{Operation, Stdin};
+use lifeboat::system::database::manifest::Manifest;
+use lifeboat::system::database::restore::{Target, actions};
+
 use crate::databases::{
     MARIADB_PROGRAMS, PG_PROGRAMS, configure, mariadb_ask, mariadb_new, pg_ask, pg_new, run, text,
 };
-use crate::servers::{are_there, directory};
+use crate::servers::{are_there, directory, unprivileged};
 use crate::world::{World, this_machine};
 
 /// The settings of databases, of roles, and of roles in databases.
@@ -259,4 +264,37 @@ fn a_sqlite_path_that_is_a_link_is_named() {
     std::os::unix::fs::symlink("real.db", world.path("link.db")).unwrap();
     configure(&world, &format!("engine = 'sqlite'\npath = {:?}", world.path("link.db")));
     expect_caveat(&world, "link.db -> real.db");
+}
+
+#[test]
+fn row_counts_belong_to_their_tables_and_only_older_dumps_may_mix_them_up() {
+    if !are_there(PG_PROGRAMS) {
+        return;
+    }
+    let world = World::new();
+    let server = pg_new(&world.path("one"));
+    let ask = |sql: &str| pg_ask(&server.dir, "postgres", sql);
+    // Large enough for a parallel plan.
+    for size in [40, 10, 60, 20, 50, 30] {
+        ask(&format!("CREATE TABLE t{size} AS SELECT generate_series(1, {size}000) x; ANALYZE t{size}"));
+    }
+    configure(&world, &format!("engine = 'postgres'\nsocket = {:?}\nuser = 'postgres'", server.dir));
+    assert_eq!(run(&world, &["backup", "db"]).status, Some(0));
+    let stored = run(&world, &["cat", "latest:/.lifeboat/databases/main/manifest.json"]).stdout;
+    let new: Manifest = serde_json::from_str(&stored).unwrap();
+    let old = Manifest { counts_in_order: false, ..new.clone() };
+    let file = AttachedFile { role: "dump".into(), subject: "postgres".into(), ..AttachedFile::default() };
+    let dump = Attachment { engine: Some("postgres".into()), files: vec![file], ..Attachment::default() };
+    let passes = |manifest| {
+        let verify = actions(&dump, Some(manifest), &Target::default()).unwrap().pop().unwrap();
+        let Operation::Run { commands } = &verify.operation else { panic!("{verify:?}") };
+        let Stdin::Text(sql) = &commands[0].stdin else { panic!("{verify:?}") };
+        let words = ["-h", text(&server.dir), "-U", "postgres", "-c", sql];
+        unprivileged("psql").args(words).output().unwrap().status.success()
+    };
+    assert_eq!([&new, &old].map(passes), [true, true]);
+    ask("ALTER TABLE t10 RENAME TO t; ALTER TABLE t20 RENAME TO t10; ALTER TABLE t RENAME TO t20");
+    assert_eq!([&new, &old].map(passes), [false, true]);
+    ask("DELETE FROM t10 WHERE x = 1");
+    assert_eq!([&new, &old].map(passes), [false, false]);
 }

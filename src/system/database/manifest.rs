@@ -28,6 +28,9 @@ pub struct Manifest {
     /// Commands that restore the dump using only the database's own tools, one per line.
     pub restore: Vec<String>,
     pub databases: Vec<Database>,
+    /// PostgreSQL only. False in older snapshots, whose row counts may be recorded against the wrong tables.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub counts_in_order: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -56,8 +59,7 @@ impl Manifest {
             version: attachment.version.clone(),
             tool: attachment.tool.clone(),
             position: attachment.position.clone(),
-            restore: Vec::new(),
-            databases: Vec::new(),
+            ..Self::default()
         }
     }
 

@@ -265,7 +265,7 @@ impl Source {
             (Some(first), Some(last)) if first != last => Some(format!("{first} to {last}")),
             (first, _) => first.cloned(),
         };
-        let mut manifest = Manifest::of(into);
+        let mut manifest = Manifest { counts_in_order: true, ..Manifest::of(into) };
         if self.spec.globals {
             manifest.restore.push("psql -d postgres -f globals.sql   # tablespaces.sql likewise".into());
         }
@@ -297,9 +297,9 @@ fn counts(session: &mut Session) -> Result<BTreeMap<String, String>, ContributeE
     // Also compare the table count, so that a database without tables is still verified.
     let mut counts = BTreeMap::from([(TABLES.to_owned(), session.ask(TABLES)?)]);
     for group in queries.chunks(COUNTED_AT_ONCE) {
-        let answer = session
-            .ask(&group.iter().map(|query| format!("({query})")).collect::<Vec<_>>().join(" UNION ALL "))?;
-        let numbers: Vec<&str> = answer.lines().collect();
+        // One column per table: the rows of a UNION ALL arrive in any order under a parallel plan.
+        let answer = session.ask(&format!("SELECT ({})", group.join("), (")))?;
+        let numbers: Vec<&str> = answer.split('|').collect();
         if numbers.len() != group.len() {
             return Err(ContributeError(format!("psql counts {} of {} tables", numbers.len(), group.len())));
         }

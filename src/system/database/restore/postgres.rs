@@ -308,7 +308,7 @@ impl Restore<'_> {
             // This database was loaded in place, so it may contain additional tables.
             database.expect.remove(TABLES);
         }
-        let comparison = comparison(&database);
+        let comparison = comparison(&database, self.manifest?.counts_in_order);
         let command = if self.target.resumes && !is_common(at) {
             // An interrupted run may already have given the database its final name.
             self.psql(COMMON).reads(format!(
@@ -345,7 +345,11 @@ impl Restore<'_> {
              FROM {all} WHERE {loaded}) AS renaming(step, statement) ORDER BY step\n\\gexec\nCOMMIT;\n"
         );
         let title = format!("give the database {} its name", stage.name);
-        let title = if self.target.replace { format!("{title}, and drop what had it") } else { title };
+        let title = if self.target.replace {
+            format!("{title}, and drop the database that it replaces")
+        } else {
+            title
+        };
         let commands = vec![self.with_psql(PLACE, &[&statements]), self.drop_others(&stage.prefix, "old")];
         self.action(&format!("place:{}", stage.name), title, &[last], commands)
     }
@@ -383,21 +387,27 @@ fn quoted(name: &str) -> String {
 }
 
 /// SQL that fails, listing all differences, if the data does not match the dump's recorded results.
-fn comparison(database: &Database) -> String {
+/// Without `counts_in_order`, the recorded row counts may match the tables in any order.
+fn comparison(database: &Database, counts_in_order: bool) -> String {
     // The restored database's own `statement_timeout` may be too short.
     let mut script = String::from(
-        "SET statement_timeout = 0;\nDO $lifeboat$ DECLARE found text; differing text := ''; BEGIN\n",
+        "SET statement_timeout = 0;\nDO $lifeboat$ DECLARE found text; differing text := ''; \
+         unmet text[]; spare text[]; BEGIN\n",
     );
     for (query, text) in &database.expect {
+        // A mismatch is an error unless another table offers the expected count in `spare`.
+        let offer = if counts_in_order || query == TABLES { "" } else { "spare := spare || found; " };
         script.push_str(&format!(
             "EXECUTE {query} INTO found; IF found IS DISTINCT FROM {text} THEN differing := differing || \
-             format(E'\\nexpected %s, found %s: %s', {text}, found, {query}); END IF;\n",
+             format(E'\\nexpected %s, found %s: %s', {text}, found, {query}); \
+             unmet := unmet || {text}::text; {offer}END IF;\n",
             query = literal(query),
             text = literal(text)
         ));
     }
     script.push_str(
-        "IF differing <> '' THEN RAISE EXCEPTION 'the data differ from the dump:%', differing; END IF;\n",
+        "IF EXISTS (SELECT unnest(unmet) EXCEPT ALL SELECT unnest(spare)) THEN \
+         RAISE EXCEPTION 'the data differ from the dump:%', differing; END IF;\n",
     );
     script.push_str("END $lifeboat$;\n");
     script

@@ -25,7 +25,7 @@ rows() {
 dumped=$({ "$restore" --file=- || echo 'SELECT pg_catalog.lost'; } | rows)
 there=$({ "$@" || echo 'SELECT pg_catalog.setval'; } | rows)
 [ "$dumped" = "$there" ] && exit 0
-echo 'the data differ from the dump: its rows are others' >&2
+echo 'the data differ from the dump: the rows do not match' >&2
 exit 1"#;
 
 /// Compares the dump on standard input with the output of a command. Rows are split first, because some
@@ -38,7 +38,7 @@ rows() {
 dumped=$(rows)
 there=$({ "$@" || echo '(lost'; } | rows)
 [ "$dumped" = "$there" ] && exit 0
-echo 'the data differ from the dump: its rows are others' >&2
+echo 'the data differ from the dump: the rows do not match' >&2
 exit 1"#;
 
 impl Restore<'_> {
