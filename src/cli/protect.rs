@@ -88,7 +88,7 @@ pub fn begin<'r>(
         )
         .hint("make `deadline` longer, or find out why the snapshot takes so long; nothing was backed up"));
     }
-    let missing = volume::missing(planned, &mounts, job.one_file_system == Some(true));
+    let missing = volume::missing(planned, &sources, &mounts, job.one_file_system == Some(true));
     let resolved = resolved.redirected(made.redirects.clone(), missing);
     Ok((resolved, Protection { made: Some(made), _lock: Some(lock) }))
 }

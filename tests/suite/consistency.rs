@@ -276,3 +276,22 @@ fn a_btrfs_subvolume_is_backed_up_as_of_one_moment() {
     let unfit = back_up(&world);
     assert!(unfit.status == Some(1) && unfit.stderr.contains("not on btrfs"), "{unfit:?}");
 }
+
+#[test]
+fn a_source_in_a_nested_subvolume_is_read_from_its_own_snapshot() {
+    let world = World::new();
+    let Some(btrfs) = Btrfs::new(&world) else { return };
+    let home = btrfs.0.join("home");
+    btrfs.run(&["subvolume", "create", home.to_str().unwrap()]);
+    fs::create_dir(home.join("alice")).unwrap();
+    fs::write(home.join("alice/file"), "nested").unwrap();
+    // In the second case, the rest of `home` is reported as missing.
+    for (inner, status) in [(home.clone(), 0), (home.join("alice"), 3)] {
+        let sources = [&btrfs.0, &inner];
+        let text = format!("[job.files]\nsources = {sources:?}\n[job.files.snapshot]\nkind = 'btrfs'\n");
+        fs::write(world.path("lifeboat.toml"), text).unwrap();
+        let run = back_up(&world);
+        assert_eq!(run.status, Some(status), "{run:?}");
+        assert_eq!(saved(&world, &home.join("alice/file")), "nested");
+    }
+}

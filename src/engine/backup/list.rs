@@ -197,7 +197,7 @@ impl Walk<'_> {
         for listed in listing.entries {
             let below = join(path, &listed.name);
             let named = named.remove(&listed.name).unwrap_or_default();
-            if named.is_source || named.is_link {
+            if named.is_source || named.is_link || self.is_redirected(&below) {
                 found.push(self.root(below, listed, named));
                 continue;
             }

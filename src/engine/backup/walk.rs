@@ -97,22 +97,26 @@ impl<'a> Walk<'a> {
         Self { redirects, ..self }
     }
 
-    /// Calls `open` on `path`, after applying any redirect.
+    /// Calls `open` on `path`, after applying the innermost redirect.
     pub(super) fn open_path(
         &self,
         path: &[u8],
         open: fn(&Path) -> SysResult<DirHandle>,
     ) -> SysResult<DirHandle> {
         let path = Path::new(std::ffi::OsStr::from_bytes(path));
-        for (from, to) in self.redirects {
-            match path.strip_prefix(from) {
-                // Joining an empty path would add a slash.
-                Ok(below) if below.as_os_str().is_empty() => return open(to),
-                Ok(below) => return open(&to.join(below)),
-                Err(_) => {}
-            }
+        let matching =
+            self.redirects.iter().filter_map(|(from, to)| Some((to, path.strip_prefix(from).ok()?)));
+        match matching.min_by_key(|(_, below)| below.as_os_str().len()) {
+            // Joining an empty path would add a slash.
+            Some((to, below)) if below.as_os_str().is_empty() => open(to),
+            Some((to, below)) => open(&to.join(below)),
+            None => open(path),
         }
-        open(path)
+    }
+
+    /// Whether a redirect starts exactly at `path`.
+    pub(super) fn is_redirected(&self, path: &[u8]) -> bool {
+        self.redirects.iter().any(|(from, _)| from.as_os_str().as_bytes() == path)
     }
 
     /// With `reserves`, leaves out a real `/.lifeboat`, because attachments are stored there.

@@ -22,6 +22,8 @@ pub fn can_mount(kind: &str) -> bool {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mount {
     pub point: PathBuf,
+    /// The directory of the file system that appears at `point`: `/`, except for bind mounts and subvolumes.
+    pub root: PathBuf,
     /// The device number as `major:minor`. A multi-device file system has a number of its own.
     pub device: String,
     pub kind: String,
@@ -47,6 +49,7 @@ impl Mounts {
             let plain = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
             Some(Mount {
                 device: plain(fields.get(2)?),
+                root: PathBuf::from(OsString::from_vec(unescape(fields.get(3)?))),
                 point: PathBuf::from(OsString::from_vec(unescape(fields.get(4)?))),
                 kind: plain(fields.get(separator + 1)?),
                 source: plain(&unescape(fields.get(separator + 2)?)),

@@ -21,14 +21,11 @@ pub(super) fn plan(
     if mount.kind != "btrfs" {
         return Err(unfit(&format!("it is on {}, not on btrfs", mount.kind)));
     }
-    let is_top = |path: &&Path| path.metadata().is_ok_and(|stat| stat.ino() == TOP_INODE && stat.is_dir());
+    let is_top =
+        |path: &&Path| path.symlink_metadata().is_ok_and(|stat| stat.ino() == TOP_INODE && stat.is_dir());
     let within = source.ancestors().take_while(|path| path.starts_with(&mount.point));
-    let origin = within.into_iter().find(is_top).ok_or_else(|| {
-        unfit(
-            "the top of its subvolume is not \
-    mounted",
-        )
-    })?;
+    let origin =
+        within.into_iter().find(is_top).ok_or_else(|| unfit("the top of its subvolume is not mounted"))?;
     let place = origin.join(format!(".{name}"));
     let (from, to) = (text(origin)?, text(&place)?);
     let command =

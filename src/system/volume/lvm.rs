@@ -41,6 +41,9 @@ pub(super) fn plan(
     if !mount.source.starts_with("/dev/") {
         return Err(unfit(format!("it is on {}, not on a logical volume", mount.source)));
     }
+    if mount.point.is_file() {
+        return Err(unfit("it is a bind mount of a single file".into()));
+    }
     let listed =
         runner.run(&["lvs", "--reportformat", "json", "-o", "vg_name,lv_name,pool_lv", &mount.source])?;
     let volume = volume(&listed)?;
@@ -59,7 +62,12 @@ pub(super) fn plan(
     }
     create.push(&origin);
     // A snapshot of a mounted file system looks crashed. It is writable, so its journal can be replayed.
-    let options = if mount.kind == "xfs" { "ro,nouuid" } else { "ro" };
+    let options = match mount.kind.as_str() {
+        "xfs" => "ro,nouuid",
+        // `mount.root` is relative to the top level, which may not be the default subvolume.
+        "btrfs" => "ro,subvolid=5",
+        _ => "ro",
+    };
     Ok(Planned {
         origin: mount.point.clone(),
         create: vec![
@@ -84,7 +92,8 @@ pub(super) fn plan(
                 argv: command(&["rmdir", &point]),
             },
         ],
-        place,
+        // A bind mount shows only one directory of the volume.
+        place: place.components().chain(mount.root.components().skip(1)).collect(),
         missing: Vec::new(),
     })
 }

@@ -9,7 +9,7 @@
 //! btrfs snapshot keeps inode numbers and change times, so unchanged files are not read again.
 //!
 //! A snapshot contains one file system, subvolume or dataset: other file systems mounted below it are not
-//! included, and are listed in [`Planned::missing`].
+//! included. Those that are sources get their own snapshots; the others are listed in [`Planned::missing`].
 
 mod btrfs;
 mod lvm;
@@ -135,14 +135,11 @@ pub fn plan(
     let name = format!("{NAME}-{}", plain(job));
     let mut planned: Vec<Planned> = Vec::new();
     for source in sources {
-        if planned.iter().any(|one| source.starts_with(&one.origin)) {
-            continue;
-        }
-        let mut one = match method {
-            Method::Btrfs => btrfs::plan(source, &name, mounts, runner)?,
-            Method::Zfs => zfs::plan(source, &name, runner)?,
+        let one = match method {
+            Method::Btrfs => btrfs::plan(source, &name, mounts, runner),
+            Method::Zfs => zfs::plan(source, &name, runner),
             Method::Lvm { size } => {
-                lvm::plan(source, &name, size, &mount_dir.join(plain(job)), mounts, runner)?
+                lvm::plan(source, &name, size, &mount_dir.join(plain(job)), mounts, runner)
             }
             Method::Commands { of, create, path, remove } => {
                 if !source.starts_with(of) {
@@ -151,40 +148,84 @@ pub fn plan(
                 }
                 let shell = |script: &String| vec!["sh".into(), "-c".into(), script.clone()];
                 let always = |argv| Removal { while_there: None, while_mounted: None, argv };
-                Planned {
+                Ok(Planned {
                     origin: of.clone(),
                     place: path.clone(),
                     create: create.iter().map(shell).collect(),
                     remove: remove.iter().map(shell).map(always).collect(),
                     missing: Vec::new(),
-                }
+                })
             }
         };
+        let mut one = match (one, holder(&mut planned, source)) {
+            (Ok(one), _) => one,
+            // For example `/boot` on a plain partition, which must not prevent the backup of `/`.
+            (Err(_), Some(outer)) if outer.why_missing(source).is_some() => continue,
+            (Err(error), _) => return Err(error),
+        };
+        if planned.iter().any(|other| other.origin == one.origin) {
+            continue;
+        }
+        if planned.iter().any(|other| other.create == one.create) {
+            // Two mounts of one volume share a snapshot.
+            (one.create, one.remove) = (Vec::new(), Vec::new());
+        }
         let below = mounts.below(&one.origin).filter(|mount| !mount.starts_with(mount_dir));
-        one.missing.extend(below.map(|mount| {
-            (
-                mount.to_owned(),
-                "something else is mounted \
-        there"
-                    .to_owned(),
-            )
-        }));
+        one.missing.extend(below.map(|mount| (mount.to_owned(), "it is on a separate mount".to_owned())));
         planned.push(one);
     }
-    for one in &mut planned {
-        // A missing path only matters if it is inside a source.
-        one.missing.retain(|(path, _)| sources.iter().any(|source| path.starts_with(source)));
-    }
+    narrow_missing(&mut planned, sources);
     Ok(planned)
 }
 
+impl Planned {
+    fn why_missing(&self, path: &Path) -> Option<&String> {
+        self.missing.iter().find(|(gap, _)| path.starts_with(gap)).map(|(_, why)| why)
+    }
+}
+
+/// The innermost snapshot above `path`, from which the walk reads that path.
+fn holder<'p>(planned: &'p mut [Planned], path: &Path) -> Option<&'p mut Planned> {
+    let above = planned.iter_mut().filter(|one| path.starts_with(&one.origin));
+    above.max_by_key(|one| one.origin.as_os_str().len())
+}
+
+/// Reduces each snapshot's missing paths to those that affect the sources read from that snapshot.
+fn narrow_missing(planned: &mut [Planned], sources: &[PathBuf]) {
+    let origins: Vec<_> =
+        sources.iter().map(|source| holder(planned, source).map(|one| one.origin.clone())).collect();
+    for one in planned {
+        let own: Vec<&PathBuf> = sources
+            .iter()
+            .zip(&origins)
+            .filter(|(_, origin)| origin.as_ref() == Some(&one.origin))
+            .map(|(source, _)| source)
+            .collect();
+        let hidden: Vec<_> = own
+            .iter()
+            .filter_map(|&source| Some((source.clone(), one.why_missing(source)?.clone())))
+            .collect();
+        one.missing.retain(|(path, _)| {
+            let innermost = sources.iter().filter(|source| path.starts_with(source)).max();
+            innermost.is_some_and(|source| source != path && own.contains(&source))
+        });
+        one.missing.extend(hidden);
+    }
+}
+
 /// Paths that the job includes but the snapshots do not. With `one_file_system`, the job excludes mounts
-/// below its sources, but still includes subvolumes that are not mounted separately.
-pub fn missing(planned: Vec<Planned>, mounts: &Mounts, one_file_system: bool) -> Vec<(PathBuf, String)> {
+/// that are not sources, but still includes subvolumes that are not mounted separately.
+pub fn missing(
+    planned: Vec<Planned>,
+    sources: &[PathBuf],
+    mounts: &Mounts,
+    one_file_system: bool,
+) -> Vec<(PathBuf, String)> {
     let point = |path: &Path| mounts.of(path).map(|mount| &mount.point);
     let mut missing = Vec::new();
     for one in planned {
-        let is_wanted = |path: &Path| !one_file_system || point(path) == point(&one.origin);
+        let is_wanted =
+            |path: &PathBuf| !one_file_system || sources.contains(path) || point(path) == point(&one.origin);
         missing.extend(one.missing.into_iter().filter(|(path, _)| is_wanted(path)));
     }
     missing
@@ -254,13 +295,8 @@ impl Made<'_> {
     pub fn remove(mut self) -> Result<(), VolumeError> {
         self.is_removed = true;
         remove_all(&self.removals, self.runner)?;
-        remove_if_present(&self.record).map_err(|source| {
-            local(
-                "the record of snapshots cannot be \
-        removed",
-                source,
-            )
-        })
+        remove_if_present(&self.record)
+            .map_err(|source| local("the record of snapshots cannot be removed", source))
     }
 }
 

@@ -29,6 +29,7 @@ const MOUNTINFO: &[u8] = b"\
 22 1 254:0 / / rw,relatime shared:1 - ext4 /dev/mapper/vg0-root rw,errors=remount-ro\n\
 30 22 254:2 / /srv rw,relatime shared:5 - xfs /dev/mapper/vg0-srv rw,attr2\n\
 31 30 254:3 / /srv/my\\040files rw shared:6 - ext4 /dev/mapper/vg0-more rw\n\
+32 22 254:2 /www /var/www rw - xfs /dev/mapper/vg0-srv rw\n\
 35 22 0:40 / /tank rw shared:7 - zfs tank rw,xattr\n";
 
 fn plan_for(method: Method, source: &str, runner: &Recorded) -> Result<Planned, VolumeError> {
@@ -85,7 +86,8 @@ fn on_one_file_system_only_what_is_mounted_by_itself_is_not_missed() {
         let missing = places.map(|place| (place.into(), String::new())).to_vec();
         vec![Planned { origin: "/srv".into(), missing, ..Planned::default() }]
     };
-    let missed = |one| missing(planned(), &mounts, one).into_iter().map(|(path, _)| path).collect::<Vec<_>>();
+    let missed =
+        |one| missing(planned(), &[], &mounts, one).into_iter().map(|(path, _)| path).collect::<Vec<_>>();
     assert_eq!(missed(false), places.map(PathBuf::from));
     assert_eq!(missed(true), [PathBuf::from("/srv/www/inner")]);
 }
@@ -148,4 +150,29 @@ fn snapshots_are_removed_whatever_happens_and_a_killed_run_leaves_a_record() {
     std::fs::write(&record, "{").unwrap();
     assert!(matches!(clean(&record, &next), Err(VolumeError::Record { .. })));
     assert!(plan_for(commands("/other"), "/srv", &runner).is_err());
+}
+
+fn on_lvm(sources: &[PathBuf]) -> Vec<Planned> {
+    let listed = r#"{"report":[{"lv":[{"vg_name":"vg0","lv_name":"lv"}]}]}"#;
+    let runner = Recorded { answers: vec![("lvs", listed)], ..Recorded::default() };
+    let method = Method::Lvm { size: "5G".into() };
+    plan(&method, sources, "job", Path::new("/state"), &Mounts::parse(MOUNTINFO), &runner).unwrap()
+}
+
+#[test]
+fn a_source_on_another_volume_gets_a_snapshot_or_is_reported() {
+    for unfit in ["/tank", "/tank/a"] {
+        let sources = ["/", "/etc", "/srv", unfit].map(PathBuf::from);
+        let planned = on_lvm(&sources);
+        assert_eq!(planned.iter().map(|one| &one.origin).collect::<Vec<_>>(), [&sources[0], &sources[2]]);
+        let missed = missing(planned, &sources, &Mounts::parse(MOUNTINFO), true);
+        assert_eq!(missed, [(unfit.into(), "it is on a separate mount".into())]);
+    }
+}
+
+#[test]
+fn a_bind_mount_is_read_from_its_own_directory_of_a_shared_snapshot() {
+    let planned = on_lvm(&["/srv".into(), "/var/www".into()]);
+    assert_eq!(planned[1].place, planned[0].place.join("www"));
+    assert!(planned[1].create.is_empty() && planned[1].remove.is_empty());
 }
