@@ -250,7 +250,7 @@ fn a_rescue_makes_a_fresh_system_the_lost_one_and_no_missing_package_keeps_the_f
     let rescue = || systems.world.run(&["rescue", "--target", root, "--confirm", &machine]);
     let run = rescue();
     assert_eq!(run.status, Some(3), "{run:?}");
-    assert!(run.stdout.contains("not to be had from any repository: tiny-shell"), "{run:?}");
+    assert!(run.stdout.contains("not available from any repository: tiny-shell"), "{run:?}");
     let overwritten = run.stdout.lines().find(|line| line.starts_with("OVERWRITES")).unwrap();
     assert!(overwritten.contains("etc/tiny-server.conf"), "{run:?}");
     assert_eq!(systems.file("etc/tiny-server.conf"), "port = 8080\n");
@@ -284,7 +284,7 @@ fn what_cannot_be_had_is_named_and_what_is_taken_gets_around() {
     let run = systems.apply(&plan);
     assert_ne!(run.status, Some(0), "{run:?}");
     let said = format!("{}{}", run.stdout, run.stderr);
-    assert!(said.contains("not to be had from any repository: tiny-agent"), "{run:?}");
+    assert!(said.contains("not available from any repository: tiny-agent"), "{run:?}");
     // All else that was asked for is there, and it goes on where the package turns up.
     let have = inside(&systems.fresh, "dpkg-query -W");
     assert!(!have.contains("tiny-agent"), "{have}");

@@ -105,7 +105,7 @@ impl Probe {
         let left = self.deadline.saturating_duration_since(Instant::now());
         if left.is_zero() || self.interrupt.is_set() {
             self.is_timed_out = true;
-            self.warn(format!("`{}` was not run: the time was over", call.display()));
+            self.warn(format!("`{}` was not run: the time limit was reached", call.display()));
             return None;
         }
         match self.machine.run(&call, left, &self.interrupt) {

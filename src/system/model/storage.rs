@@ -191,6 +191,14 @@ pub struct Loop {
     pub offset_bytes: u64,
 }
 
+impl Device {
+    /// True for an LVM snapshot. A cached volume also has an origin, but a hidden one, shown in brackets.
+    pub fn is_snapshot(&self) -> bool {
+        let DeviceKind::Volume(volume) = &self.kind else { return false };
+        volume.origin.as_ref().is_some_and(|origin| !origin.starts_with('['))
+    }
+}
+
 impl Storage {
     pub fn device(&self, key: &str) -> Option<&Device> {
         self.devices.iter().find(|device| device.key == key)

@@ -57,7 +57,7 @@ fn partition(node: &str, rest: &str, device: &str, table: &PartitionTable) -> Op
             // `Id` in old versions.
             "type" | "Id" => one.partition_type = value,
             "uuid" => one.uuid = text::some(&value.to_ascii_lowercase()),
-            "name" => one.name = text::some(&value),
+            "name" => one.name = text::some(&unescape(&value)),
             "attrs" => one.attributes = value.split([' ', ',']).filter_map(text::some).collect(),
             "bootable" => one.is_bootable = true,
             _ => {}
@@ -83,10 +83,6 @@ fn fields(rest: &str) -> Vec<(String, String)> {
     loop {
         match characters.next() {
             Some('"') => quoted = !quoted,
-            Some('\\') if quoted => match escaped(&mut characters) {
-                Some(c) => word.push(c),
-                None => word.push('\\'),
-            },
             Some(c) if c != ',' || quoted => word.push(c),
             end => {
                 let (key, value) = word.split_once('=').unwrap_or((&word, ""));
@@ -100,16 +96,17 @@ fn fields(rest: &str) -> Vec<(String, String)> {
     }
 }
 
-/// Decodes `\x22` and similar in a name.
-fn escaped(characters: &mut std::str::Chars<'_>) -> Option<char> {
-    let mut ahead = characters.clone();
-    if ahead.next() != Some('x') {
-        return None;
+/// Decodes the `\xNN` escapes that sfdisk prints for quotes and for each byte of a non-ASCII character.
+pub fn unescape(name: &str) -> String {
+    let mut pieces = name.split("\\x");
+    let mut bytes = Vec::from(pieces.next().unwrap_or_default());
+    for piece in pieces {
+        match piece.get(..2).and_then(|digits| u8::from_str_radix(digits, 16).ok()) {
+            Some(byte) => bytes.extend([byte].into_iter().chain(piece.bytes().skip(2))),
+            None => bytes.extend("\\x".bytes().chain(piece.bytes())),
+        }
     }
-    let digits: String = ahead.by_ref().take(2).collect();
-    let byte = u8::from_str_radix(&digits, 16).ok().filter(u8::is_ascii)?;
-    *characters = ahead;
-    Some(char::from(byte))
+    String::from_utf8_lossy(&bytes).into_owned()
 }
 
 #[cfg(test)]
@@ -121,14 +118,14 @@ mod tests {
         let dump = "label: gpt\nlabel-id: 29E24F74-84BC-D746-8EC3-24C738AABB7B\ndevice: /dev/nvme0n1\n\
             unit: sectors\nfirst-lba: 6\nlast-lba: 9999\nsector-size: 4096\n\n\
             /dev/nvme0n1p1 : start=        256, size=       100, type=C12A7328-F81F-11D2-BA4B-00A0C93EC93B, \
-            uuid=DE9DC156-8A0B-0A4E-8E8D-9F75DD0685AE, name=\"EFI, \\x22System\", \
+            uuid=DE9DC156-8A0B-0A4E-8E8D-9F75DD0685AE, name=\"EFI, \\x22Syst\\xc3\\xa8me\", \
             attrs=\"RequiredPartition GUID:63\"\n";
         let (table, partitions) = parse(dump, 512).unwrap();
         assert_eq!((table.label.as_str(), table.sector_bytes, table.last_sector), ("gpt", 4096, Some(9999)));
         let one = &partitions[0];
         assert_eq!((one.partition.number, one.size_bytes), (1, 409_600));
         assert_eq!(one.partition.start_bytes, 256 * 4096);
-        assert_eq!(one.partition.name.as_deref(), Some("EFI, \"System"));
+        assert_eq!(one.partition.name.as_deref(), Some("EFI, \"Système"));
         assert_eq!(one.partition.attributes, ["RequiredPartition", "GUID:63"]);
         assert_eq!(one.partition.uuid.as_deref(), Some("de9dc156-8a0b-0a4e-8e8d-9f75dd0685ae"));
     }

@@ -84,7 +84,7 @@ fn tables(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) {
             add(name, &title, rewrite(Rewrite::Field { field, values }));
         }
         if !gone.is_empty() {
-            let title = format!("wait for no disk that was left out in {path}");
+            let title = format!("disable the entries for omitted disks in {path}");
             add(&format!("{name}:left-out"), &title, rewrite(Rewrite::Disable { field, values: gone }));
         }
     }
@@ -160,12 +160,20 @@ fn who(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) -> Result
         if new.is_empty() || new.starts_with('-') || !new.chars().all(is_name) {
             return Err(RebuildError::Hostile { what: "host name", name: new.clone() });
         }
-        add("host-name", &format!("call it {new}"), file(stack, "/etc/hostname", &format!("{new}\n"), 0o644));
+        add(
+            "host-name",
+            &format!("set the host name to {new}"),
+            file(stack, "/etc/hostname", &format!("{new}\n"), 0o644),
+        );
         let old = stack.state.host.name.clone();
         if !old.is_empty() {
             let rewrite = Rewrite::Words { words: [(old, new.clone())].into(), ignore_case: false };
             let (root, path) = (stack.root.to_owned(), "/etc/hosts".to_owned());
-            add("hosts", "call it so in /etc/hosts", Operation::RewriteFile { root, path, rewrite });
+            add(
+                "hosts",
+                "update the host name in /etc/hosts",
+                Operation::RewriteFile { root, path, rewrite },
+            );
         }
     }
     if identity.new_machine_id {
@@ -178,7 +186,7 @@ fn who(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) -> Result
         let script = "test -L \"$0\" || rm -f \"$0\"";
         let path = format!("{}/var/lib/dbus/machine-id", stack.root);
         let commands = vec![CommandLine::new(["sh", "-c", script, &path])];
-        add("machine-id:dbus", "let D-Bus take the same", commands.into());
+        add("machine-id:dbus", "make D-Bus use the new machine-id", commands.into());
     }
     if identity.new_ssh_host_keys {
         let script = "rm -f /etc/ssh/ssh_host_*; ssh-keygen -A";

@@ -108,8 +108,10 @@ fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2],
         option("homehost", host);
         option("name", own);
     }
-    if let Some(layout) = raid.layout.as_deref().filter(|_| raid.level != "raid1") {
-        option("layout", layout);
+    // mdadm prints `-unknown-` for a RAID 0 array that needs no layout.
+    if let Some(layout) = raid.layout.as_deref().filter(|name| raid.level != "raid1" && *name != "-unknown-")
+    {
+        option("layout", &layout_option(device, layout)?);
     }
     option("bitmap", raid.bitmap.as_deref().filter(|bitmap| *bitmap == "internal").unwrap_or("none"));
     let mut needs = Vec::new();
@@ -148,6 +150,17 @@ fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2],
         ..brought_up(id, title, &create, vec![CommandLine::new(assemble)])
     };
     Ok([create, assemble])
+}
+
+/// Converts a layout from the form that mdadm prints, such as `near=2`, to the form that it accepts, `n2`.
+fn layout_option(device: &Device, layout: &str) -> Result<String, RebuildError> {
+    match layout.split_once('=') {
+        Some((kind @ ("near" | "far" | "offset"), copies)) if copies.parse::<u8>().is_ok() => {
+            Ok(format!("{}{copies}", &kind[..1]))
+        }
+        None if !layout.contains(' ') => Ok(layout.to_owned()),
+        _ => Err(unknown(device, &format!("an array with the layout {layout}"))),
+    }
 }
 
 fn container(

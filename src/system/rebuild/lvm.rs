@@ -1,8 +1,8 @@
 //! LVM: a volume group with its physical and logical volumes.
 //!
 //! If LVM's own backup of the group was captured and no physical volume has shrunk, that backup is restored
-//! and everything keeps its UUID. Otherwise the group is created volume by volume. Groups with pools are
-//! always created that way, because the backup lacks the pools' metadata.
+//! and everything keeps its UUID. Otherwise the group is created volume by volume. Groups with pools or
+//! snapshots are always created that way, because the backup lacks their metadata.
 
 use crate::system::action::{Action, Check, CommandLine};
 use crate::system::model::storage::content::{Content, PhysicalVolume, VolumeGroup};
@@ -45,8 +45,9 @@ pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, Rebuil
         .collect();
     let plain =
         volumes.iter().all(|(_, volume)| !volume.segment_type.starts_with("thin") && volume.pool.is_none());
+    let has_snapshots = stack.storage().children(&first.key).any(Device::is_snapshot);
     let holds = physical.iter().all(|(device, _)| stack.size(&device.key) >= device.size_bytes);
-    let mut commands = match group.backup.as_deref().filter(|_| plain && holds) {
+    let mut commands = match group.backup.as_deref().filter(|_| plain && holds && !has_snapshots) {
         Some(backup) => restored(stack, name, backup, &physical),
         None => anew(stack, group, &physical, &volumes)?,
     };
@@ -141,7 +142,7 @@ fn anew(
     let pools = volumes.iter().filter(|(_, volume)| volume.segment_type == "thin-pool");
     let others = volumes.iter().filter(|(_, volume)| volume.segment_type != "thin-pool");
     for (device, volume) in pools.chain(others) {
-        if volume.origin.is_some() || INNER.contains(&volume.segment_type.as_str()) {
+        if INNER.contains(&volume.segment_type.as_str()) {
             continue;
         }
         commands.push(volume_anew(device, volume)?);

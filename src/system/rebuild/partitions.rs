@@ -5,6 +5,7 @@ use std::fmt::Write as _;
 use crate::system::action::{Action, CommandLine, Operation, Stage, disk};
 use crate::system::model::storage::Device;
 use crate::system::model::storage::content::{Content, PartitionTable};
+use crate::system::parse::sfdisk::unescape;
 use crate::system::rebuild::bare_metal::{Mapped, Rebuild};
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::layout::partitions;
@@ -104,9 +105,12 @@ fn script(
             text.push_str(&format!(", uuid={uuid}"));
         }
         if let Some(name) = part.name.as_ref().filter(|name| !name.is_empty()) {
-            if name.contains(['"', '\\']) || name.contains(char::is_control) {
-                return hostile("partition's name", name);
+            // Older captures left non-ASCII characters escaped.
+            let name = unescape(name);
+            if name.contains(char::is_control) {
+                return hostile("partition's name", &name);
             }
+            let name = name.replace('\\', "\\x5c").replace('"', "\\x22");
             text.push_str(&format!(", name=\"{name}\""));
         }
         if !part.attributes.is_empty() {

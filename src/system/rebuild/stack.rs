@@ -185,6 +185,11 @@ impl<'a> Stack<'a> {
             let all = device.parents.len();
             let comes_back = match &device.kind {
                 _ if self.mapping.contains_key(device.key.as_str()) => true,
+                _ if self.is_spare_snapshot(device) => {
+                    warnings.push(format!("the LVM snapshot {} is not recreated", device.name));
+                    false
+                }
+                DeviceKind::Other { name } if name == "lvm" && self.is_part_of_volume(device) => false,
                 DeviceKind::Raid(raid) if kept < all && kept > 0 => {
                     let spare = match raid.level.as_str() {
                         "raid1" => all - 1,
@@ -210,6 +215,20 @@ impl<'a> Stack<'a> {
         }
     }
 
+    /// True for an LVM snapshot that is not used at boot. Other snapshots are rebuilt as ordinary volumes.
+    fn is_spare_snapshot(&self, device: &Device) -> bool {
+        let fstab = self.storage().fstab.iter().flat_map(|entry| &entry.device);
+        let mut used = fstab.chain(self.storage().crypttab.iter().flat_map(|entry| &entry.device));
+        device.is_snapshot() && !used.any(|key| *key == device.key) && !self.carries_root(&device.key)
+    }
+
+    /// True for an internal device that LVM creates for a volume, such as `vg-root-real` or `vg-pool_tdata`.
+    fn is_part_of_volume(&self, device: &Device) -> bool {
+        let volumes = self.storage().devices.iter().filter(|one| matches!(one.kind, DeviceKind::Volume(_)));
+        let mut suffixes = volumes.filter_map(|volume| device.name.strip_prefix(&self.node(volume)));
+        suffixes.any(|suffix| suffix.starts_with(['-', '_']))
+    }
+
     /// Fails if a device needed for booting is left out. Warns about other omitted devices.
     fn check_left_out(&self, warnings: &mut Vec<String>) -> Result<(), RebuildError> {
         if !self.storage().devices.iter().any(|device| self.carries_root(&device.key)) {
@@ -227,6 +246,9 @@ impl<'a> Stack<'a> {
             let vital = ["/", "/boot", "/boot/efi", "/usr", "/var", "/etc"];
             if vital.contains(&target) {
                 return Err(RebuildError::Unmapped { what: target.to_owned(), disk });
+            }
+            if self.is_spare_snapshot(device) {
+                continue;
             }
             warnings.push(format!(
                 "{target} was on the disk {disk}, which nothing replaces: it is not restored, and fstab will \

@@ -359,3 +359,56 @@ fn what_the_running_machine_has_of_the_same_name_is_neither_taken_nor_taken_down
         );
     }
 }
+
+/// The plan for `machine`, a variant of `layered`, after `change` was applied to each device.
+fn changed(mut machine: Machine, change: impl Fn(&mut DeviceKind)) -> Rebuild {
+    machine.state.storage.devices.iter_mut().for_each(|device| change(&mut device.kind));
+    let disks = [to_image(SDA, "disk0", 10_000), to_image(SDB, "disk1", 10_000)];
+    planned(&machine, &disks, &with(Room::Keep))
+}
+
+#[test]
+fn partition_names_are_written_as_sfdisk_reads_them() {
+    for (captured, written) in [(r"Donn\xc3\xa9es", "Données"), (r#"a"b\c"#, r"a\x22b\x5cc")] {
+        let rebuild = changed(layered(), |kind| {
+            if let DeviceKind::Partition(part) = kind {
+                part.name = Some(captured.into());
+            }
+        });
+        assert!(fed(&rebuild.actions, "partition:disk0").contains(&format!("name=\"{written}\"")));
+    }
+}
+
+#[test]
+fn raid_layouts_are_written_as_mdadm_reads_them() {
+    for (level, printed, words) in [
+        ("raid10", "near=2", "--layout=n2 "),
+        ("raid10", "offset=2", "--layout=o2 "),
+        ("raid5", "left-symmetric", "--layout=left-symmetric "),
+        ("raid0", "-unknown-", "--raid-devices=2 --bitmap"),
+    ] {
+        let rebuild = changed(layered(), |kind| {
+            if let DeviceKind::Raid(raid) = kind {
+                (raid.level, raid.layout) = (level.into(), Some(printed.into()));
+            }
+        });
+        assert!(shown(&rebuild.actions).concat().contains(words), "{printed}");
+    }
+}
+
+#[test]
+fn an_lvm_snapshot_is_left_out_unless_fstab_needs_it() {
+    let mut machine = layered();
+    machine.state.storage.volume_groups[0].backup = Some("with snapshots".into());
+    machine.volume("vg-0", "nightly", 6000, &["luks:crypt"], fs("ext4", "5a9", 2000));
+    let internal = DeviceKind::Other { name: "lvm".into() };
+    machine.add("cow", "mapper/vg--0-nightly-cow", 100, internal, &["luks:crypt"], None);
+    let rebuild = changed(machine, |kind| {
+        if let DeviceKind::Volume(volume) = kind {
+            volume.origin = (volume.name != "root").then(|| "root".into());
+        }
+    });
+    assert!(!format!("{:?}", rebuild.actions).contains("nightly"));
+    assert!(shown(&rebuild.actions).concat().contains("--name home"));
+    assert!(rebuild.warnings.concat().contains("/dev/vg-0/nightly is not recreated"));
+}

@@ -291,7 +291,8 @@ fn named(devices: &[Device], source: &str) -> Option<String> {
             _ => false,
         }
     };
-    devices.iter().find(is_meant).map(|device| device.key.clone())
+    // An LVM snapshot has the same UUID and label as its origin.
+    devices.iter().filter(is_meant).min_by_key(|device| device.is_snapshot()).map(|device| device.key.clone())
 }
 
 #[cfg(test)]

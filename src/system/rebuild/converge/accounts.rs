@@ -20,12 +20,12 @@ const PASSWORDS: &str = "awk -F: -v names=\" $0 \" \
 const SETTLE: &str = r#"
 while [ $# -gt 0 ]; do
     if [ "$1" = -s ] && [ -n "$2" ] && ! [ -x "$2" ]; then
-        echo "$0 keeps its shell: $2 is not there" >&2
+        echo "$0 keeps its shell: $2 is not installed" >&2
     else
         usermod "$1" "$2" "$0" || {
             status=$?
             [ $status = 8 ] && [ "$1" = -d ] || exit $status
-            echo "$0 keeps its home: it is in use" >&2
+            echo "$0 keeps its home directory: the user has running processes" >&2
         }
     fi
     shift 2
@@ -105,7 +105,7 @@ fn groups(asked: &Converge<'_>, made: &mut Made) {
             }
             Some(taken) => {
                 made.warnings.push(format!(
-                    "the group {name} had the number {gid}, which {taken} has here; it gets another"
+                    "the group {name} had the number {gid}, which {taken} has here; a new number is assigned"
                 ));
                 made.commands.push(asked.inside(["groupadd", "-f", "-r", name]));
             }
@@ -114,9 +114,7 @@ fn groups(asked: &Converge<'_>, made: &mut Made) {
 }
 
 fn other_number(what: &str, name: &str, old: u32, here: u32) -> String {
-    format!(
-        "the {what} {name} had the number {old} and has {here} here, which it keeps; files follow its name"
-    )
+    format!("the {what} {name} had the number {old} and has {here} here; restored files get the new number")
 }
 
 /// Creates missing users and returns how many there are.
@@ -130,18 +128,33 @@ fn users(asked: &Converge<'_>, made: &mut Made) -> usize {
             let taken = taken.get(&user.uid);
             if let Some(taken) = taken {
                 made.warnings.push(format!(
-                    "the user {} had the number {}, which {taken} has here; it gets another",
+                    "the user {} had the number {}, which {taken} has here; a new number is assigned",
                     user.name, user.uid
                 ));
             }
             made.commands.push(user_made(asked, user, taken.is_none()));
+            made.commands.extend(expiry(asked, user));
             continue;
         };
         if here.uid != user.uid {
             made.warnings.push(other_number("user", &user.name, user.uid, here.uid));
         }
+        if let Some(day) = user.ageing.expires_day.filter(|day| here.ageing.expires_day != Some(*day)) {
+            made.warnings.push(format!(
+                "the expiry date of the existing user {0} is not restored, because that could lock you out; \
+                 to restore it, run `chage -E {day} {0}`",
+                user.name
+            ));
+        }
     }
     missing
+}
+
+/// Sets the expiry date and inactivity period separately, because `useradd -r` ignores both.
+fn expiry(asked: &Converge<'_>, user: &User) -> Option<CommandLine> {
+    let days = [user.ageing.expires_day, user.ageing.inactive_days];
+    let [expires, inactive] = days.map(|days| days.unwrap_or(-1).to_string());
+    (days != [None, None]).then(|| asked.inside(["chage", "-E", &expires, "-I", &inactive, &user.name]))
 }
 
 fn user_made(asked: &Converge<'_>, user: &User, keeps_number: bool) -> CommandLine {

@@ -333,4 +333,16 @@ mod tests {
                 .unwrap_err();
         assert!(matches!(error, RebuildError::Hostile { what: "package", .. }));
     }
+
+    #[test]
+    fn an_expiry_date_is_set_for_a_new_account_and_reported_for_an_existing_one() {
+        let mut old = state(&[], &[("admin", 1000), ("former", 1001)], &[]);
+        let here = state(&[], &[("admin", 1000)], &[]);
+        old.accounts.users.iter_mut().for_each(|user| user.ageing.expires_day = Some(1));
+        let rebuild = plan(&Converge { captured: &old, here: &here, root: "/", has_packages: true }).unwrap();
+        let mut lines = shown(&rebuild.actions);
+        lines.retain(|line| line.starts_with("chage"));
+        assert_eq!(lines, ["chage -E 1 -I -1 former"]);
+        assert!(rebuild.warnings[0].contains("`chage -E 1 admin`"));
+    }
 }

@@ -52,7 +52,7 @@ while read -r name version held; do
     elif there "$name=$version"; then
         set -- "$@" "$name=$version"
     elif there "$name"; then
-        echo "$name $version is not to be had any more; the newest is taken" >&2
+        echo "$name $version is no longer available; installing the newest version" >&2
         set -- "$@" "$name"
     else
         gone="$gone $name"
@@ -65,7 +65,7 @@ apt install -y -q --no-remove "$@" || {
         echo "in the way of packages that it had:$away; remove them, and apply the plan again" >&2
     exit $status
 }
-[ -z "$gone" ] || { echo "not to be had from any repository:$gone" >&2; exit 1; }
+[ -z "$gone" ] || { echo "not available from any repository:$gone" >&2; exit 1; }
 "#;
 const DNF_INSTALL: &str = r#"
 set --
@@ -74,14 +74,14 @@ while read -r name version; do
     if dnf -q repoquery "$name-$version" 2>/dev/null | grep -q .; then
         set -- "$@" "$name-$version"
     elif dnf -q repoquery "$name" 2>/dev/null | grep -q .; then
-        echo "$name $version is not to be had any more; the newest is taken" >&2
+        echo "$name $version is no longer available; installing the newest version" >&2
         set -- "$@" "$name"
     else
         gone="$gone $name"
     fi
 done
 dnf install -y -q "$@" || exit
-[ -z "$gone" ] || { echo "not to be had from any repository:$gone" >&2; exit 1; }
+[ -z "$gone" ] || { echo "not available from any repository:$gone" >&2; exit 1; }
 "#;
 
 /// An `apt-mark` state, with a predicate for the packages that have it.
