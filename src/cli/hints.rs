@@ -154,14 +154,14 @@ impl From<&PlanError> for Failure {
                 failure.hint("build it again, or add --accept-changes if you know the reason")
             }
             PlanError::Unconfirmed { disk } => failure.hint(match disk.strip_prefix("the image ") {
-                Some(path) => format!("if it may be, give --confirm {path}, or apply the plan on a terminal"),
+                Some(path) => format!("to allow it, add --confirm {path}, or apply the plan on a terminal"),
                 None => format!(
                     "look at {disk} with lsblk; if it is the right one, add --confirm with its serial number \
                      or device node, or apply the plan on a terminal"
                 ),
             }),
             PlanError::UnconfirmedSystem { machine } => {
-                failure.hint(format!("if it may be, add --confirm {machine}, or run it on a terminal"))
+                failure.hint(format!("to allow it, add --confirm {machine}, or run it on a terminal"))
             }
             PlanError::Busy(_) => {
                 failure.hint("wait for the other run; `lifeboat plan show` does not disturb it")

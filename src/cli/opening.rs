@@ -241,13 +241,13 @@ pub fn chosen(
     let pinned = choice.fingerprint.as_deref();
     // Before asking for a passphrase, make sure that this is the right repository.
     check_fingerprint(&client, &config, pinned, &paths)?;
-    if choice.identity_files.is_empty()
+    let repository = if choice.identity_files.is_empty()
         && matches!(choice.passphrase, None | Some(PassphraseSource::Terminal))
     {
-        return open_by_hand(&client, &config, choice, role, &paths);
-    }
-    let credentials = Credentials::of(choice)?;
-    let repository = open_with(client, config, &credentials, role, pinned, paths)?;
+        open_by_hand(&client, &config, choice, role, &paths)?
+    } else {
+        open_with(client, config, &Credentials::of(choice)?, role, pinned, paths)?
+    };
     warn_of_loss(context, &repository);
     Ok(repository)
 }
@@ -342,6 +342,7 @@ fn without_config(
         "lifeboat: warning: {}; what the exported key says is used instead",
         escape::lines(failure.message())
     ));
+    warn_of_loss(context, &opened);
     Ok(opened)
 }
 

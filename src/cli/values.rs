@@ -109,7 +109,7 @@ pub fn parse_subset(text: &str) -> Result<Subset, String> {
     if (1..=parts).contains(&part) {
         Ok(Subset::Part { part, parts })
     } else {
-        Err("of n/m, n is between 1 and m".into())
+        Err("in n/m, n must be between 1 and m".into())
     }
 }
 

@@ -3,6 +3,8 @@
 //! One thread walks both trees while others read the files. Contents are compared by chunk ids, as `diff`
 //! does, so the repository's data is not fetched a second time. Extra files are ignored, because they may
 //! belong to other parts of a plan.
+//!
+//! Restored databases are compared by the `verify` actions in `system::database::restore`.
 
 use std::path::PathBuf;
 use std::thread;
@@ -310,7 +312,7 @@ impl Walk<'_> {
         }
         let mut faults = Vec::new();
         if wanted.target != found.target || wanted.device != found.device {
-            faults.push("it leads elsewhere");
+            faults.push("wrong link target or device number");
         }
         for field in metadata_changes(wanted, found, true) {
             faults.push(match field {

@@ -91,6 +91,7 @@ pub fn of_snapshot(
 ) -> Result<Prepared, DrillError> {
     let (text, _) = plan_text(snapshot);
     let mut rehearsal = of_nothing(snapshot);
+    note_gaps(snapshot, &mut rehearsal);
     for one in snapshot.attachments.iter().filter(|one| one.kind != KIND_DATABASE) {
         let what = format!("{} {}: it is kept for a rebuild, and was not applied", one.kind, one.name);
         rehearsal.not_compared.push(what);
@@ -131,6 +132,19 @@ pub fn of_snapshot(
         }
     }
     Ok(Prepared { rehearsal, plan: None })
+}
+
+/// Records the sources and attachments that the backup failed to store, which no comparison would notice.
+pub fn note_gaps(snapshot: &Snapshot, rehearsal: &mut Rehearsal) {
+    for source in &snapshot.missing {
+        rehearsal.find(Verdict::Partial, FILES, source, "the backup could not reach this source");
+    }
+    for one in &snapshot.attachments {
+        if let Some(fault) = &one.fault {
+            let check = format!("{} {}", one.kind, one.name);
+            rehearsal.find(Verdict::Partial, &check, &one.name, format!("the backup is incomplete: {fault}"));
+        }
+    }
 }
 
 fn leave_out(rehearsal: &mut Rehearsal, dump: &str, why: &str) {

@@ -28,7 +28,7 @@ use crate::sys::process;
 use crate::text::format::counted;
 
 /// Metadata that is never compared.
-pub const NEVER_COMPARED: &str = "access times, inode flags, and which names share one file";
+pub const NEVER_COMPARED: &str = "access times, inode flags and hard links";
 
 /// Parts of a server database that are never compared with its dump.
 const NOT_COMPARED: &str = "views, functions, triggers and privileges";
@@ -150,12 +150,6 @@ pub fn examine(
         let verdict = if compared.different.count > 0 { Verdict::Damage } else { Verdict::Partial };
         rehearsal.find(verdict, FILES, step.title.clone(), why);
     }
-    if !part.is_root {
-        rehearsal.not_compared.push("owners and extended attributes, which only root restores".into());
-    }
-    if part.is_root && !part.owners.gives() {
-        rehearsal.not_compared.push("owners, which the plan does not restore".into());
-    }
     // An excluded path that another step restores is compared by that step, so do not list it.
     let others = plan.content.steps.iter().filter_map(|other| match &other.work {
         Work::Files(files) if other.id != step.id => Some(&files.paths),
@@ -171,12 +165,18 @@ pub fn examine(
     if !patterns.is_empty() {
         rehearsal.not_compared.push(format!("{MATCHES}{}", patterns.join(" ")));
     }
-    note(compared, rehearsal);
+    note(&part, compared, rehearsal);
     Ok(())
 }
 
 /// Adds the result of a comparison.
-pub fn note(compared: Compared, rehearsal: &mut Rehearsal) {
+pub fn note(part: &Part<'_>, compared: Compared, rehearsal: &mut Rehearsal) {
+    if !part.is_root {
+        rehearsal.not_compared.push("owners and extended attributes, which only root restores".into());
+    }
+    if part.is_root && !part.owners.gives() {
+        rehearsal.not_compared.push("owners, which the plan does not restore".into());
+    }
     rehearsal.check(FILES);
     rehearsal.compared.files += compared.files;
     rehearsal.compared.bytes += compared.bytes;

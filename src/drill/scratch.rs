@@ -23,6 +23,8 @@ const NOTE_MAX_BYTES: u64 = 1 << 20;
 pub struct Scratch {
     pub dir: PathBuf,
     note: PathBuf,
+    /// Whether `note` also lists earlier directories that could not be removed.
+    has_stuck: bool,
     _lock: Lock,
 }
 
@@ -53,14 +55,14 @@ impl Scratch {
         atomic_write(&note, &serde_json::to_vec(&noted).map_err(DrillError::Encode)?)?;
         let made = DirBuilder::new().mode(0o700).create(&dir);
         made.map_err(|error| SysError::at("make", &dir, error))?;
-        Ok((Self { dir, note, _lock: lock }, leftovers))
+        Ok((Self { dir, note, has_stuck: noted.len() > 1, _lock: lock }, leftovers))
     }
 
     /// Removes the directory and verifies that it is gone. `ended` says whether all the drill's processes
     /// have exited.
     pub fn remove(self, ended: bool) -> Removal {
         let removal = remove(&self.dir, ended);
-        if removal.left.is_empty() {
+        if removal.left.is_empty() && !self.has_stuck {
             // An outdated record does no harm.
             let _ = remove_if_present(&self.note);
         }
@@ -100,5 +102,19 @@ mod tests {
         let dir = next.dir.clone();
         assert!(next.remove(true).left.is_empty() && !dir.exists());
         assert!(Scratch::create(&state, area.path(), "three").unwrap().1.is_empty());
+    }
+
+    #[test]
+    fn a_directory_that_cannot_be_removed_stays_on_record() {
+        let area = tempfile::tempdir().unwrap();
+        let create = |id| Scratch::create(&area.path().join("state"), area.path(), id).unwrap();
+        let (killed, _) = create("one");
+        // A path that ends in `..` cannot be removed, even by root.
+        let stuck = killed.dir.join("..");
+        std::fs::write(&killed.note, serde_json::to_vec(&[&stuck]).unwrap()).unwrap();
+        drop(killed);
+        let (next, found) = create("two");
+        assert!(!found[0].removal.left.is_empty() && next.remove(true).left.is_empty());
+        assert_eq!(create("three").1[0].dir, stuck);
     }
 }

@@ -7,7 +7,7 @@ use std::time::Instant;
 use crate::browse::reading::Reading;
 use crate::drill::compare::{Part, compare};
 use crate::drill::error::DrillError;
-use crate::drill::prepare::{Context, of_nothing};
+use crate::drill::prepare::{Context, note_gaps, of_nothing};
 use crate::drill::record::{Rehearsal, Verdict};
 use crate::drill::rehearse::{NEVER_COMPARED, age, note};
 use crate::repo::snapshot::Snapshot;
@@ -59,12 +59,13 @@ pub fn rehearse(
         let (monitor, interrupt) = (context.monitor, context.interrupt);
         let reading = Reading { repository: context.indexed, monitor, interrupt, threads: process::cpus() };
         let begun = Instant::now();
-        note(compare(&reading, &part)?, &mut rehearsal);
+        note(&part, compare(&reading, &part)?, &mut rehearsal);
         rehearsal.compare_seconds = begun.elapsed().as_secs_f64();
     }
     if !finished.is_success() && rehearsal.findings.is_empty() {
         rehearsal.find(Verdict::Partial, "files", "restore.py", finished.describe());
     }
+    note_gaps(snapshot, &mut rehearsal);
     for dump in &snapshot.attachments {
         rehearsal.not_compared.push(format!("{} {}: compared as files, not loaded", dump.kind, dump.name));
     }

@@ -103,13 +103,17 @@ fn without_privileges_a_drill_still_reads_what_its_owner_may_not() {
     let mut given = Command::new("chown");
     given.args(["-R", "65534:65534", text(world.path("repo").parent().unwrap())]);
     succeed(given);
-    let mut unprivileged = Command::new("setpriv");
-    unprivileged.args(["--reuid=65534", "--regid=65534", "--clear-groups"]);
-    let drill = world.command(&["drill", "--json", "--dir", text(&world.path("scratch"))]);
-    unprivileged.arg(drill.get_program()).args(drill.get_args()).env_clear();
-    unprivileged.envs(drill.get_envs().filter_map(|(name, value)| Some((name, value?))));
-    let run = finish(unprivileged);
-    assert_eq!(run.status, Some(0), "{run:?}");
+    let tool_less = are_there(&["python3", "age", "zstd"]).then_some(&["--tool-less"][..]);
+    for more in [&[][..]].into_iter().chain(tool_less) {
+        let mut unprivileged = Command::new("setpriv");
+        unprivileged.args(["--reuid=65534", "--regid=65534", "--clear-groups"]);
+        let drill = world.command(&["drill", "--json", "--dir", text(&world.path("scratch"))]);
+        unprivileged.arg(drill.get_program()).args(drill.get_args()).args(more).env_clear();
+        unprivileged.envs(drill.get_envs().filter_map(|(name, value)| Some((name, value?))));
+        let run = finish(unprivileged);
+        assert_eq!(run.status, Some(0), "{run:?}");
+        assert!(run.stdout.contains("extended attributes, which only root restores"), "{run:?}");
+    }
     assert_eq!(fs::read_dir(world.path("scratch")).unwrap().count(), 0, "nothing is left");
 }
 
@@ -312,4 +316,13 @@ fn the_evidence_is_verified_by_public_tools_and_no_altered_file_is() {
         assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "python3-cryptography is missing");
         eprintln!("skipped: python3-cryptography is missing");
     }
+}
+
+#[test]
+fn a_source_that_the_backup_missed_makes_the_drill_partial() {
+    let world = backed_up();
+    assert_eq!(world.run(&["backup", "source", "gone"]).status, Some(3));
+    let names_it = |words| findings(&record(&world, words, 3)).concat().contains("/gone: ");
+    assert!(names_it(&[]));
+    assert!(!are_there(&["python3", "age", "zstd"]) || names_it(&["--tool-less"]));
 }

@@ -155,3 +155,17 @@ fn an_empty_dump_is_refused_unless_it_is_allowed() {
     assert_eq!(run(&world, &["backup", "b"]).status, Some(0));
     assert_eq!(run(&world, &["backup", "--stdin", "--allow-empty"]).status, Some(0));
 }
+
+#[test]
+fn pruning_after_forgetting_a_job_needs_no_default_repository() {
+    let world = world(
+        "[repository.other]\nurl = 'other'\n[repository.own]\nurl = 'repo'\n\
+         [job.files]\nsources = 'source'\nrepository = 'own'\n",
+    );
+    for words in [&["backup", "files"][..], &["forget", "files", "--keep-last", "1", "--prune"]] {
+        let mut command = command(&world, words);
+        command.env_remove("LIFEBOAT_REPO");
+        let run = finish(command);
+        assert_eq!(run.status, Some(0), "{run:?}");
+    }
+}

@@ -183,7 +183,7 @@ fn another_repository_in_the_place_of_a_known_one_is_refused() {
 }
 
 #[test]
-fn a_mistyped_passphrase_may_be_typed_again() {
+fn a_typed_passphrase_may_be_retyped_and_hides_no_rollback() {
     if !has_script() {
         return;
     }
@@ -199,6 +199,13 @@ fn a_mistyped_passphrase_may_be_typed_again() {
     assert!(opened.status == Some(0) && opened.stdout.contains("try again"), "{opened:?}");
     let refused = typed(&["snapshots"], "Passphrase for", &["a", "b", "c"]);
     assert_eq!(refused.status, Some(12), "{refused:?}");
+    assert_eq!(typed(&["backup", "identity"], "Passphrase for", &["right"]).status, Some(0));
+    let files = crate::world::files_below(&world.path("typed"));
+    for file in files.iter().filter(|file| file.to_string_lossy().contains("snapshots")) {
+        std::fs::remove_file(file).unwrap();
+    }
+    let listed = typed(&["snapshots"], "Passphrase for", &["right"]);
+    assert!(listed.status == Some(4) && listed.stdout.contains("has lost"), "{listed:?}");
 }
 
 /// The bytes that a backup of `source` by the holder of `name` adds, before compression.

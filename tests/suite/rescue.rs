@@ -425,7 +425,7 @@ fn a_directory_that_is_damaged_in_the_newest_snapshot_comes_from_the_newest_that
     let job = &document(&run)["rehearsals"][0];
     let [finding] = job["findings"].as_array().unwrap().as_slice() else { panic!("{job}") };
     assert_eq!(finding["what"], text(inner.parent().unwrap()));
-    assert!(finding["why"].as_str().unwrap().starts_with("it comes back as of "), "{finding}");
+    assert!(finding["why"].as_str().unwrap().starts_with("restored from the backup of "), "{finding}");
 }
 
 #[test]

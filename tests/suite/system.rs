@@ -256,3 +256,10 @@ fn a_system_backup_without_the_disks_that_it_runs_from_is_partial() {
         sed -i s,/dev/sda1,overlay, mounts; $1 backup --system"#;
     crate::restoring::in_namespace(&World::new(), script);
 }
+
+#[test]
+fn an_incomplete_capture_is_partial_on_standard_output_too() {
+    let sandbox = Sandbox::new();
+    let run = finish(sandbox.command(&["system", "capture", "--timeout", "0s"]));
+    assert!(run.status == Some(3) && run.stdout.contains("collectors"), "{run:?}");
+}

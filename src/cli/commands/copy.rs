@@ -155,7 +155,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         if has_losses(&copier, &target)? {
             return Err(Failure::new(
                 ErrorKind::Damage,
-                format!("{to} has lost data that these snapshots lack"),
+                format!("{to} has lost data that copying these snapshots cannot replace"),
             )
             .hint(format!("`lifeboat check --repo {to}` names it; `prune` there drops what is not needed")));
         }

@@ -16,6 +16,7 @@ use crate::cli::commands::prune;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
+use crate::cli::settings::model::JobSettings;
 use crate::cli::settings::retention::RetentionSettings;
 use crate::cli::values::{parse_duration, parse_host};
 use crate::cli::{health, opening, replicas};
@@ -84,17 +85,20 @@ fn parse_simulation(text: &str) -> Result<Duration, String> {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let repository = forget(args, context).inspect_err(|failure| {
-        // Report the prune that would have followed as failed too.
-        if args.prune
-            && failure.kind() != ErrorKind::Usage
-            && let Ok(choice) = context.repository(None)
-        {
-            notifying::ended(context, &Activity::of_repository("prune", &choice), &Err(failure.clone()));
-        }
-    })?;
+    let wanted = wanted(args, context);
+    let job = if let Ok(Wanted::Jobs(jobs)) = &wanted { jobs.first().map(|(_, job)| *job) } else { None };
+    let repository =
+        wanted.and_then(|wanted| forget(args, context, &wanted, job)).inspect_err(|failure| {
+            // Report the prune that would have followed as failed too.
+            if args.prune
+                && failure.kind() != ErrorKind::Usage
+                && let Ok(choice) = context.repository(job)
+            {
+                notifying::ended(context, &Activity::of_repository("prune", &choice), &Err(failure.clone()));
+            }
+        })?;
     if args.prune {
-        return prune::run_in(context, &repository);
+        return prune::run_in(context, job, &repository);
     }
     Ok(if args.acts() { replicas::ended(context, repository.client()) } else { Outcome::Done })
 }
@@ -105,15 +109,18 @@ impl Args {
     }
 }
 
-fn forget(args: &Args, context: &Context) -> Result<Repository, Failure> {
-    let wanted = wanted(args, context)?;
-    let job = if let Wanted::Jobs(jobs) = &wanted { jobs.first().map(|(_, job)| *job) } else { None };
+fn forget(
+    args: &Args,
+    context: &Context,
+    wanted: &Wanted<'_>,
+    job: Option<&JobSettings>,
+) -> Result<Repository, Failure> {
     let repository = opening::changing(context, job, Role::Maintainer, "forgetting snapshots")?;
     let (client, keyring) = (repository.client(), repository.keyring());
     let now = SystemClock.now();
     let visibility = Visibility::read(client, keyring)?;
     let protected: HashSet<_> = visibility.decisions.protected(now).into_keys().collect();
-    let groups: Vec<GroupPlan> = plan(args, &wanted, &repository, &protected, now)?;
+    let groups: Vec<GroupPlan> = plan(args, wanted, &repository, &protected, now)?;
     let forgotten: Vec<_> = groups.iter().flat_map(GroupPlan::forgotten).collect();
     if args.acts() && !forgotten.is_empty() {
         let new = New { deed: Deed::Forget, snapshots: forgotten.clone(), until: None, undoes: Vec::new() };

@@ -37,7 +37,7 @@ pub struct Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     if let Some(until) = args.until.filter(|until| *until <= SystemClock.now()) {
-        return Err(Failure::usage(format!("{} is over", format::timestamp(until))));
+        return Err(Failure::usage(format!("--until {} is in the past", format::timestamp(until))));
     }
     let repository = opening::changing(context, None, Role::Maintainer, "protecting snapshots")?;
     let (client, keyring) = (repository.client(), repository.keyring());

@@ -7,6 +7,7 @@ use crate::base::role::Role;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
+use crate::cli::settings::model::JobSettings;
 use crate::cli::values::{parse_duration, parse_percent, parse_size};
 use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
@@ -100,20 +101,21 @@ impl Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let role = if args.repack().is_some() { Role::Restorer } else { Role::Maintainer };
-    collected(args, context, || opening::changing(context, None, role, "deleting data"))
+    collected(args, context, None, || opening::changing(context, None, role, "deleting data"))
 }
 
-/// Prunes an open repository, after another command.
-pub fn run_in(context: &Context, repository: &Repository) -> CommandResult {
-    collected(&Args { patience: PATIENCE, ..Args::default() }, context, || Ok(repository.clone()))
+/// Prunes the open repository of `job`, after another command.
+pub fn run_in(context: &Context, job: Option<&JobSettings>, repository: &Repository) -> CommandResult {
+    collected(&Args { patience: PATIENCE, ..Args::default() }, context, job, || Ok(repository.clone()))
 }
 
 fn collected(
     args: &Args,
     context: &Context,
+    job: Option<&JobSettings>,
     open: impl FnOnce() -> Result<Repository, Failure>,
 ) -> CommandResult {
-    let activity = Activity::of_repository("prune", &context.repository(None)?);
+    let activity = Activity::of_repository("prune", &context.repository(job)?);
     let work = |activity: &mut Activity| collect_in(context, &open()?, args, &mut activity.figures);
     if args.dry_run { work(&mut activity.clone()) } else { notifying::reported(context, activity, work) }
 }

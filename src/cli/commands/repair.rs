@@ -57,8 +57,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     }
     if report.decisions_dropped > 0 {
         context.output.warn(&format!(
-            "{} could not be read by anybody: look with `lifeboat snapshots` what is to be forgotten or \
-             protected again",
+            "{} had no intact copy: check `lifeboat snapshots`, and repeat any `forget` or `protect` \
+             that was lost",
             format::counted(
                 report.decisions_dropped,
                 "decision about snapshots",
@@ -73,7 +73,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         let would = if args.dry_run { "would be done: " } else { "" };
         let mended = report.objects_mended.iter().map(|name| format!("{would}{name} written again\n"));
         let deleted = report.leftovers_deleted.iter();
-        let deleted = deleted.map(|name| format!("{would}spare copy of {name} deleted, as it was itself\n"));
+        let deleted = deleted.map(|name| format!("{would}leftover spare copy of {name} deleted\n"));
         context.output.text(&escape::lines(&mended.chain(deleted).collect::<String>()))?;
         context.output.text(&format!(
             "{would}{} put back into the index, {} replaced\n",

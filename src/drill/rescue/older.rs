@@ -50,7 +50,7 @@ pub fn parts(
                 wanted.remove(path);
                 told.push((
                     path.clone(),
-                    format!("it comes back as of {as_of}: its later versions are damaged"),
+                    format!("restored from the backup of {as_of}: later versions are damaged"),
                 ));
             }
             let sources = found.into_iter().collect();

@@ -95,7 +95,7 @@ impl ErrorKind {
             ErrorKind::Degraded => "degraded: done and safe, but a replica is down or behind",
             ErrorKind::NoRepository => "there is no repository at the named place",
             ErrorKind::Busy => "busy: the same job is running already",
-            ErrorKind::Key => "wrong or missing key, or a role that is too small",
+            ErrorKind::Key => "wrong or missing key, or a key without the required role",
             ErrorKind::Waiting => "waiting for a person",
             ErrorKind::NotNow => {
                 "not now: on battery, on a metered network, or the repository is out of reach"

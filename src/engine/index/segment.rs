@@ -138,7 +138,7 @@ pub fn decode_segment(identities: &[Identity], object: &[u8]) -> Result<Segment,
     let body = compress::decompress_stream(&plain, limits::SEGMENT_MAX_BYTES as usize)
         .map_err(SegmentError::Compress)?;
     drop(plain);
-    let cut = SegmentError::Rows("it is cut");
+    let cut = SegmentError::Rows("it is truncated");
     let Some((signed, signature)) = body.split_last_chunk::<SIGNATURE_BYTES>() else { return Err(cut) };
     let Some((head, rest)) = signed.split_first_chunk::<24>() else { return Err(cut) };
     if &head[..8] != MARK {

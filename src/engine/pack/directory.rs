@@ -173,7 +173,7 @@ impl Trailer {
 }
 
 fn take_u32(bytes: &mut &[u8]) -> Result<u32, DirectoryError> {
-    let (number, rest) = bytes.split_first_chunk::<4>().ok_or(DirectoryError("it is cut"))?;
+    let (number, rest) = bytes.split_first_chunk::<4>().ok_or(DirectoryError("it is truncated"))?;
     *bytes = rest;
     Ok(u32::from_le_bytes(*number))
 }

@@ -100,7 +100,9 @@ fn shortfall(audit: &PlaceAudit, within: Duration) -> String {
     }
     let name = audit.name.as_deref().unwrap_or(&audit.location);
     if audit.snapshots.is_empty() {
-        return format!("{name}: there is no protected snapshot, or no longer one: see lifeboat recover\n");
+        return format!(
+            "{name}: there is no protected snapshot; if any were deleted, see lifeboat recover\n"
+        );
     }
     let missed = audit.snapshots.iter().filter(|snapshot| snapshot.cover != Cover::Covered).count();
     let mut text = format!(
@@ -125,7 +127,7 @@ fn told(context: &Context, audit: &PlaceAudit, within: Duration) -> String {
     let verdict = match (audit.is_met(), audit.is_locking) {
         (true, _) => format!("{snapshots} locked for longer than {asked} ({objects})"),
         (false, true) if audit.snapshots.is_empty() => {
-            style.red("there is no protected snapshot, or no longer one: see lifeboat recover").to_string()
+            style.red("there is no protected snapshot; if any were deleted, see lifeboat recover").to_string()
         }
         (false, true) if missed == 0 => {
             let records = audit.records.losing + audit.records.uncovered;

@@ -57,7 +57,9 @@ pub fn capture_state(args: &CaptureArgs, context: &Context) -> CommandResult {
         captured.files.retain(|kept| !kept.file.is_secret);
     }
     match &args.output {
-        None => return context.output.document(&value(&captured.state)?),
+        None => {
+            context.output.document(&value(&captured.state)?)?;
+        }
         Some(path) => {
             let is_directory = path.as_os_str().as_encoded_bytes().ends_with(b"/") || path.is_dir();
             if args.with_luks_headers && !is_directory {
