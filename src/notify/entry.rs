@@ -125,6 +125,11 @@ impl Delivery {
         }
     }
 
+    /// Whether all attempts have ended without a channel confirming the message.
+    pub fn is_lost(&self) -> bool {
+        matches!(self.state, State::Failed | State::InDoubt)
+    }
+
     /// The recipient's name, for display.
     pub fn whom(&self) -> &str {
         let first = || self.route.first().map_or("nobody", |hop| hop.channel.as_str());

@@ -5,7 +5,7 @@ use std::time::Duration;
 use crate::notify::channel::ntfy;
 use crate::notify::channel::{Attempt, Verdict};
 use crate::notify::deliver::Delivered;
-use crate::notify::entry::{Acknowledgement, Entry, State};
+use crate::notify::entry::{Acknowledgement, Delivery, Entry};
 use crate::notify::error::NotifyError;
 use crate::notify::event::{Action, EventId};
 use crate::notify::model::ChannelKind;
@@ -56,12 +56,13 @@ impl Notifier<'_> {
         let ladder = &mut entry.ladders[index];
         let step = ladder.steps[ladder.next].clone();
         ladder.next += 1;
-        let number = ladder.next;
+        let number = latest_step(entry) + 1;
         let telling = Telling { action: Action::Trigger, severity: entry.event.severity, now };
         let mut route = Route::default();
         step.to.iter().for_each(|name| route.add(self.directory, name, telling));
         let due = route.deliveries.iter().map(|one| one.due).max().unwrap_or(now);
         entry.ladders[index].due = due.saturating_add(step.ack_within);
+        entry.ladders.extend(route.ladders);
         for mut one in route.deliveries {
             one.step = number;
             entry.deliveries.push(one);
@@ -135,10 +136,12 @@ fn due_ladder(entry: &Entry, now: i64) -> Option<usize> {
     if due <= now {
         return Some(index);
     }
-    let is_alone = entry.ladders.len() == 1;
-    let last = entry.ladders[index].next;
+    let last = latest_step(entry);
     let mut before = entry.deliveries.iter().filter(|one| one.step == last && one.action == Action::Trigger);
-    let lost = |one: &crate::notify::entry::Delivery| matches!(one.state, State::Failed | State::InDoubt);
-    let is_lost = is_alone && before.clone().count() > 0 && before.all(lost);
-    is_lost.then_some(index)
+    (before.clone().count() > 0 && before.all(Delivery::is_lost)).then_some(index)
+}
+
+/// The number of the latest step. Steps are numbered across all of an event's escalations.
+fn latest_step(entry: &Entry) -> usize {
+    entry.deliveries.iter().map(|one| one.step).max().unwrap_or(0)
 }

@@ -113,7 +113,7 @@ pub enum ChannelKind {
         token: SecretSource,
         /// The sender's number, or a messaging service (`MG…`).
         from: String,
-        /// The numbers for messages sent to the channel rather than to a contact. Only the first is used.
+        /// The numbers for messages sent to the channel rather than to a contact.
         to: Vec<String>,
     },
     /// A Slack incoming webhook.

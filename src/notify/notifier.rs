@@ -1,8 +1,8 @@
 //! Raises events: a problem is reported once, again after a while, and when it is resolved.
 //!
-//! The only state is the outbox. A recurring failure is counted, but reported again only after `repeat_after`
-//! or if its severity rises. Its resolution goes to the same recipients. Channels with `every` receive all
-//! events.
+//! The only state is the outbox. A recurring failure is counted, but reported again only after
+//! `repeat_after`, if its severity rises, or if the last alert reached nobody. Its resolution goes to the
+//! same recipients. Channels with `every` receive all events.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
@@ -75,7 +75,9 @@ impl<'a> Notifier<'a> {
         let is_told = event.outcome.is_bad()
             && newest.is_some_and(|open| {
                 let age = now.saturating_sub(open.event.time.seconds);
-                event.severity <= open.event.severity && age < seconds(self.directory.repeat_after)
+                event.severity <= open.event.severity
+                    && age < seconds(self.directory.repeat_after)
+                    && !self.reached_nobody(open)
             });
         let action = match event.outcome {
             _ if is_told => Action::Notice,
@@ -95,6 +97,21 @@ impl<'a> Notifier<'a> {
         entry.deliveries.append(&mut route.deliveries);
         entry.ladders = route.ladders;
         self.settle(entry, &open, is_told)
+    }
+
+    /// Whether an alert has failed for good. Monitors count only if there is no other recipient.
+    fn reached_nobody(&self, entry: &Entry) -> bool {
+        let (monitors, others): (Vec<_>, Vec<_>) =
+            entry.deliveries.iter().partition(|one| self.gets_all(one.whom()));
+        let recipients = if others.is_empty() { monitors } else { others };
+        entry.acknowledged.is_empty()
+            && entry.next_step().is_none()
+            && recipients.into_iter().all(Delivery::is_lost)
+    }
+
+    /// Whether `name` is a channel with `every`.
+    fn gets_all(&self, name: &str) -> bool {
+        matches!(self.directory.find(name), Some(Named::Channel(channel)) if channel.every)
     }
 
     /// Writes the new entry, then marks older entries for the same problem as resolved or replaced.
@@ -172,9 +189,7 @@ impl<'a> Notifier<'a> {
         };
         let wants_it = rule.on.contains(&outcome) && !is_told && entry.event.severity >= rule.min_severity;
         for name in &rule.to {
-            let gets_all =
-                matches!(self.directory.find(name), Some(Named::Channel(channel)) if channel.every);
-            if wants_it || gets_all {
+            if wants_it || self.gets_all(name) {
                 route.add(self.directory, name, telling);
             }
         }

@@ -491,3 +491,19 @@ fn killed_at_any_write_nothing_is_lost_and_nothing_is_sent_twice_that_cannot_be_
     }
     assert!(crashes >= 20, "{crashes}");
 }
+
+#[test]
+fn an_on_call_group_in_a_later_step_escalates_through_its_members() {
+    let receiver = Receiver::start([Reply::status(200)]);
+    let mut directory = directory_with(hook(&receiver.url("/")), hook(&receiver.url("/")));
+    let site = directory.escalations.get_mut("site").unwrap();
+    (site.repeat, site.steps[1].to) = (0, vec!["oncall".into()]);
+    escalating(&directory, |notifier, clock, entry| {
+        for expected in [("anna", 1), ("ben", 2), ("cleo", 3)] {
+            clock.advance(600);
+            notifier.run(BUDGET).unwrap();
+            let last = notifier.status(entry.event.id.as_str()).unwrap().deliveries.pop().unwrap();
+            assert_eq!((last.whom(), last.step), expected);
+        }
+    });
+}

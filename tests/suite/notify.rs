@@ -765,3 +765,14 @@ fn a_button_on_a_telephone_acknowledges_by_ntfy_and_ends_the_escalation() {
     );
     assert!(shown["next_step"].is_null());
 }
+
+#[test]
+fn a_refused_alert_fails_the_command_and_does_not_suppress_the_next() {
+    let hook = Hook::start();
+    let world = world(&format!("[channel.hook]\ntype = 'webhook'\nurl = '{}'\n", hook.url()));
+    for (answer, status, seen) in [(400, 1, 0), (200, 0, 1), (200, 0, 1)] {
+        hook.say(answer);
+        let sent = run(&world, &["notify", "send", "--to", "hook", "--outcome", "failed", "--title", "x"]);
+        assert_eq!((sent.status, hook.seen().len()), (Some(status), seen), "{sent:?}");
+    }
+}

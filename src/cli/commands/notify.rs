@@ -9,11 +9,12 @@ use std::time::Duration;
 
 use clap::builder::PossibleValuesParser;
 
+use crate::base::error_kind::ErrorKind;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Notifications};
 use crate::cli::values::parse_duration;
-use crate::notify::entry::{Acknowledgement, Entry};
+use crate::notify::entry::{Acknowledgement, Entry, State};
 use crate::notify::error::NotifyError;
 use crate::notify::event::{Event, Outcome as How, Severity};
 use crate::notify::model::Rule;
@@ -58,6 +59,9 @@ pub enum Command {
     })]
     Ack(AckArgs),
     /// Send a message of your own
+    ///
+    /// The exit status is 1 if every delivery has failed for good, and 3 if some have. A message that stays
+    /// in the outbox for another attempt is not a failure.
     #[command(after_help = examples! {
         "lifeboat notify send --to oncall --outcome failed --title ups-on-battery":
             "Notify whoever is on call.",
@@ -215,11 +219,7 @@ fn flush(args: &FlushArgs, context: &Context) -> CommandResult {
         ));
     }
     notifying::warn(context, &done);
-    Ok(if done.troubles.is_empty() {
-        Outcome::Done
-    } else {
-        Outcome::Told(crate::base::error_kind::ErrorKind::Failed)
-    })
+    Ok(if done.troubles.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Failed) })
 }
 
 /// The single unacknowledged problem; fails if there are none or several.
@@ -298,11 +298,16 @@ pub fn send(args: &SendArgs, context: &Context) -> CommandResult {
     } else if let Raised::Repeated(_) = raised {
         context.output.note(&format!("already reported as event {id}; nobody is notified again"));
     } else {
-        context.output.note(&escape::text(&format!("event {id}: {} notified", done.delivered)));
+        let count = entry.deliveries.iter().filter(|one| one.state == State::Delivered).count();
+        context.output.note(&escape::text(&format!("event {id}: {count} notified")));
     }
     notifying::warn(context, &done);
-    // Undelivered messages are kept and tried again, so this is not a failure yet.
-    Ok(Outcome::Done)
+    // Pending messages are kept and tried again, so they are not failures yet.
+    Ok(match entry.deliveries.iter().filter(|one| one.is_lost()).count() {
+        0 => Outcome::Done,
+        lost if lost == entry.deliveries.len() => Outcome::Told(ErrorKind::Failed),
+        _ => Outcome::Told(ErrorKind::Partial),
+    })
 }
 
 fn text_of(args: &SendArgs) -> Result<String, Failure> {

@@ -105,7 +105,7 @@ pub fn opsgenie(
     let request = HttpRequest::new("POST", url).header("authorization", format!("GenieKey {}", key.expose()));
     let answer = attempt.ask(&json_body(request, &body))?;
     // If somebody has already closed and deleted the alert, there is nothing left to do.
-    if answer.status == 404 && message.action != Action::Trigger {
+    if answer.status == 404 && matches!(message.action, Action::Acknowledge | Action::Resolve) {
         return Ok(Verdict::Delivered(Some(said(&answer))));
     }
     Ok(match judge(&answer, message.now) {

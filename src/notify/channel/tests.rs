@@ -226,6 +226,26 @@ fn opsgenie_deduplicates_by_alias_and_closes_by_it() {
     assert_eq!(last.path, "/v2/alerts/backup%2Fweb1%2Fhome/close?identifierType=alias");
     let (_, gone) = asked(Reply::status(404), &sample, opsgenie);
     assert!(matches!(gone, Verdict::Delivered(_)));
+    sample.action = Action::Notice;
+    assert!(matches!(asked(Reply::status(404), &sample, opsgenie).1, Verdict::Refused(_)));
+}
+
+#[test]
+fn twilio_texts_every_number_and_retries_only_if_none_was_reached() {
+    let mut sample = Sample::new();
+    sample.contact.phone = None;
+    for (statuses, expected) in [([201, 201], "Delivered"), ([201, 503], "InDoubt"), ([400, 503], "Later")] {
+        let server = Receiver::start(statuses.map(Reply::status));
+        let verdict = sample.send(ChannelKind::Twilio {
+            url: plain(&server.url("")),
+            account: "AC1".into(),
+            token: secret("TOKEN"),
+            from: "0".into(),
+            to: vec!["1".into(), "2".into()],
+        });
+        assert!(format!("{verdict:?}").starts_with(expected), "{verdict:?}");
+        assert!(server.asked()[1].text().starts_with("To=2&"));
+    }
 }
 
 #[test]

@@ -112,7 +112,7 @@ const CHANNELS: &[Variant] = &[
             required("token", SECRET, "Its token."),
             required("from", Kind::Text, "The number or messaging service that sends."),
             field("url", SERVER, "Another server."),
-            field("to", Kind::Texts, "The number for messages to the channel itself."),
+            field("to", Kind::Texts, "Numbers for messages to the channel itself."),
         ]],
     ),
     variant("slack", "A Slack channel.", &[WEBHOOK]),
