@@ -147,6 +147,9 @@ pub fn verdict(verdict: &Verdict) -> String {
         State::Missed => "MISSED",
     };
     let limit = format::seconds(verdict.limit_seconds as f64);
+    if verdict.state == State::Missed && verdict.expected_seconds <= verdict.limit_seconds as f64 {
+        return format!("{name}{of}       {state}: {limit} allowed, but the recovery is incomplete");
+    }
     let at_most = if verdict.high_seconds > verdict.expected_seconds {
         format!(", at most {}", format::seconds(verdict.high_seconds))
     } else {

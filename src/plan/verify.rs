@@ -63,14 +63,14 @@ fn target(plan: &Plan, changes: &mut Vec<String>) -> Result<(), PlanError> {
     let content = &plan.content;
     let (was, is) = (content.expects.root, look::root(&content.target.root)?);
     let shown = |found: RootFound| match found {
-        RootFound::Absent => "was not there",
-        RootFound::Empty => "was empty",
-        RootFound::Filled => "held something",
+        RootFound::Absent => "missing",
+        RootFound::Empty => "empty",
+        RootFound::Filled => "not empty",
     };
     // A running system changes all the time, but any other root should be as it was at build time.
     if was != is && content.target.kind != TargetKind::RunningSystem {
         changes.push(format!(
-            "{} {} when it was built, and now it {}",
+            "{} was {} when the plan was built, and is {} now",
             content.target.root,
             shown(was),
             shown(is)
@@ -82,7 +82,7 @@ fn target(plan: &Plan, changes: &mut Vec<String>) -> Result<(), PlanError> {
         match disks::find(identity) {
             Err(error) => changes.push(chain(&error)),
             Ok(disk) if disk.size_bytes != found.size_bytes => changes.push(format!(
-                "{} had {} bytes when it was built, and now has {}",
+                "{} had {} bytes when the plan was built, and now has {}",
                 disk.path, found.size_bytes, disk.size_bytes
             )),
             Ok(disk) if !disks::is_same(&found.identity, &disk) => {

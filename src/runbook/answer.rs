@@ -147,7 +147,7 @@ pub fn judge(state: &RunState, answer: &Answer) -> Result<(), String> {
 fn approval_left<'a>(state: &'a RunState, path: &str) -> Option<&'a str> {
     let is_part =
         |at: &str| at.strip_prefix(path).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'));
-    let is_left = |at: &str| state.ended(at) != Some(StepEnd::Done);
+    let is_left = |at: &str| !matches!(state.ended(at), Some(StepEnd::Done | StepEnd::Skipped));
     let mut approvals = state.steps.iter().filter(|(_, step)| step.kind == "approval");
     approvals.find(|(at, _)| is_part(at) && is_left(at)).map(|(at, _)| at.as_str())
 }

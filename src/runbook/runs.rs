@@ -184,7 +184,7 @@ impl Runs {
             return Ok(());
         }
         if !lines.starts_with(&own) {
-            let what = "it continued differently here and elsewhere".to_owned();
+            let what = "the local journal and its copy in the repository have diverged".to_owned();
             return Err(RunbookError::Record { run: run.to_owned(), what });
         }
         journal::verify(lines, run)?;

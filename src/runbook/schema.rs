@@ -121,7 +121,12 @@ const STEP_COMMON: &[Field] = &[
          `continue` ignores it; `rollback` undoes all finished steps, last first, and ends the run; { step = \
          \"ID\" } runs that step, then continues.",
     ),
-    field("rollback", STEP, "The step that undoes it, run only in a rollback."),
+    field(
+        "rollback",
+        STEP,
+        "The step that undoes it, run only in a rollback. If that step fails, the run halts instead of \
+         ending. A `runbook` step without this key is undone by the nested runbook's own rollback steps.",
+    ),
     field(
         "idempotent",
         Kind::Bool,

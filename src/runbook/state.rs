@@ -6,7 +6,12 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::base::time::Timestamp;
+use crate::runbook::model::Action;
+use crate::runbook::read;
 use crate::runbook::record::{Answer, Ask, Deed, Entry, Header, Record, RunEnd, StepEnd};
+
+/// The recorded reason for skipping a step with `drill = "skip"`.
+pub const SKIPPED_IN_DRILL: &str = "this is a drill";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
@@ -213,7 +218,8 @@ impl RunState {
         let order = &mut self.order;
         let known = self.steps.entry(step.to_owned()).or_insert_with(|| {
             order.push(step.to_owned());
-            StepState::new("", step, "", self.latest)
+            let (kind, phase) = declared(&self.header, step).unwrap_or_default();
+            StepState::new(kind, step, phase, self.latest)
         });
         change(known);
     }
@@ -281,7 +287,27 @@ impl RunState {
     }
 }
 
+/// The kind and phase of the step at `path`. The journal records them only for steps that start.
+fn declared(header: &Header, path: &str) -> Option<(&'static str, &'static str)> {
+    let (mut name, mut found) = (header.runbook.clone(), None);
+    for part in path.split('/') {
+        let (runbook, _) = read::read(&name, header.texts.get(&name)?);
+        let step = runbook.step(part.split('@').next()?)?;
+        found = Some((step.action.kind(), step.phase.as_str()));
+        if let Action::Nested(nested) = &step.action {
+            name.clone_from(&nested.name);
+        }
+    }
+    found
+}
+
 impl StepState {
+    /// Whether the step was skipped because a dependency failed.
+    pub fn is_blocked(&self) -> bool {
+        self.progress == Progress::Ended(StepEnd::Skipped)
+            && self.error.as_ref().is_some_and(|why| why.starts_with("it needs "))
+    }
+
     fn new(kind: &str, title: &str, phase: &str, time: Timestamp) -> Self {
         Self {
             kind: kind.to_owned(),

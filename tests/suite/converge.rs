@@ -352,3 +352,34 @@ fn a_minimal_debian_becomes_what_another_was_data_and_all() {
     assert!(systems.file("etc/shadow").contains("\nalice:$6$salt$hash-of-alice:"));
     assert!(!systems.fresh.join("usr/sbin/policy-rc.d").exists());
 }
+
+#[test]
+fn components_restore_only_their_selection_and_an_empty_one_keeps_the_order() {
+    let Some(systems) = Systems::new() else { return };
+    let text = format!(
+        "schema = 'lifeboat.plan-file/1'\nname = 'some'\nsnapshot = 'latest@lived-in'\n\
+         [target]\nkind = 'running-system'\nroot = {:?}\n\
+         [component.users]\nkind = 'users'\nonly = 'alice'\n\
+         [component.services]\nkind = 'services'\nneeds = 'users'\n\
+         only = 'tiny-agent'\nexclude = 'tiny-agent.service'\n\
+         [component.packages]\nkind = 'packages'\nneeds = 'services'\nonly = 'tiny-shell'\n",
+        systems.fresh
+    );
+    let path = systems.world.path("some.toml");
+    let build = ["plan", "build", path.to_str().unwrap(), "--json"];
+    fs::write(&path, text.replace("alice", "alicia")).unwrap();
+    assert!(format!("{:?}", systems.world.run(&build)).contains("which is not in the snapshot"));
+    fs::write(&path, text).unwrap();
+    let plan = systems.world.json(&build);
+    let first = steps(&plan).iter().position(|id| !id.starts_with("users/")).unwrap();
+    let first = &plan["content"]["steps"][first];
+    assert!(first["component"] == "packages" && first["needs"][0] == "users/converge:passwords", "{first}");
+    let run = systems.apply(&plan);
+    assert_eq!(run.status, Some(0), "{run:?}");
+    for (file, wanted) in
+        [("etc/passwd", "alice"), ("etc/group", "ops:x:1500:alice"), ("var/lib/dpkg/status", "tiny-shell")]
+    {
+        let text = systems.file(file);
+        assert!(text.contains(wanted) && !text.contains("tiny-server"), "{text}");
+    }
+}

@@ -400,3 +400,20 @@ pub fn has_script() -> bool {
     }
     has
 }
+
+#[test]
+fn only_a_completed_component_meets_its_rto() {
+    let world = backed_up();
+    let files = format!("kind = 'files'\nrto = '1h'\nfrom = {:?}", world.path("source"));
+    let components = format!(
+        "[component.a]\n{files}\n[component.b]\n{files}\nneeds = 'a'\n\
+         [[component.b.verify]]\nkind = 'file'\npath = '/missing'\n[component.c]\n{files}\nneeds = 'b'\n"
+    );
+    let id = built(&world, "late", "", &components);
+    let states = |more: &[&str]| -> Vec<Value> {
+        let record = applied(&world, &id, more);
+        record["verdicts"].as_array().unwrap().iter().map(|one| one["state"].clone()).collect()
+    };
+    assert_eq!(states(&["--until", "a"]), ["met"]);
+    assert_eq!(states(&[]), ["met", "missed", "missed"]);
+}

@@ -630,3 +630,53 @@ fn steps_run_lifeboats_own_commands_on_the_same_configuration() {
     let intents = events.iter().filter(|entry| matches!(entry.record, Record::Intent { .. })).count();
     assert_eq!(intents, 3);
 }
+
+/// A command step that records its id if `condition` succeeds, and fails otherwise.
+fn step_if(id: &str, condition: &str, more: &str) -> String {
+    format!(
+        "[[step]]\nid = '{id}'\nkind = 'command'\nscript = '{condition} && echo {id} >>$EFFECTS'\n{more}\n"
+    )
+}
+
+#[test]
+fn a_blocked_recovery_step_is_no_recovery_but_a_branch_not_taken_is_harmless() {
+    for (why, is_recovered) in [("needs = ['find']", false), ("when = \"run.mode == 'drill'\"", true)] {
+        let site = Site::new();
+        let steps = step_if("find", "false", "phase = 'activation'\non_failure = 'continue'")
+            + &step_if("other", "true", "phase = 'recovery'")
+            + &step_if("restore", "true", why);
+        site.write("r", &steps);
+        site.run(&["runbook", "run", "r"]);
+        let report = site.json(&["runbook", "report", "latest", "--json"]);
+        assert_eq!(report["recovered_seconds"].is_number(), is_recovered, "{report}");
+        assert_eq!(report["steps"][2]["phase"], "recovery");
+    }
+}
+
+#[test]
+fn a_rollback_enters_nested_runbooks_and_halts_until_every_undo_step_has_succeeded() {
+    for reaction in ["continue", "rollback"] {
+        let site = Site::new();
+        let undo = step_if("undo_b", "grep -q undo_a $EFFECTS", &format!("on_failure = '{reaction}'"));
+        site.write("inner", &(step_if("b", "true", "rollback = 'undo_b'") + &undo));
+        let steps = step_if("a", "true", "rollback = 'undo_a'")
+            + "[[step]]\nid = 'sub'\nkind = 'runbook'\nrunbook = 'inner'\n"
+            + &step_if("bad", "false", "on_failure = 'rollback'")
+            + &step_if("undo_a", "true", "");
+        site.write("r", &steps);
+        let run = site.run(&["runbook", "run", "r"]);
+        assert!(run.stderr.contains("the rollback is incomplete: sub/undo_b@b"), "{run:?}");
+        assert_eq!(site.state().unwrap().word(), "halted");
+        site.run(&["runbook", "resume"]);
+        assert_eq!(site.effects(), ["a", "b", "undo_a", "undo_b"]);
+        assert!(site.state().unwrap().end.is_some());
+    }
+}
+
+#[test]
+fn steps_use_the_repository_of_the_command_line() {
+    let site = Site::new();
+    site.write("r", "[[step]]\nid = 'save'\nkind = 'backup'\njobs = ['home']\n");
+    fs::rename(site.path("repo"), site.path("offsite")).unwrap();
+    site.ok(&["runbook", "run", "r", "--repo", "offsite", "--limit-upload", "1G", "--connections", "2"]);
+}

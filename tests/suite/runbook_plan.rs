@@ -259,11 +259,13 @@ fn a_plan_in_doubt_is_decided_by_hand_and_the_run_takes_that() {
     child.kill().unwrap();
     child.wait().unwrap();
     kill(process);
+    let status = site.ok(&["runbook", "status"]).stdout;
+    assert!(status.contains("unfinished rebuild"), "{status}");
     let asked = site.run(&["runbook", "resume", "latest"]);
     assert_eq!(asked.status, Some(1), "{asked:?}");
     assert!(asked.stderr.contains("slow/run") && asked.stderr.contains("--assume-done"), "{asked:?}");
     fs::write(&flag, "").unwrap();
-    site.ok(&["plan", "apply", &plan, "--repeat", "slow/run"]);
+    site.ok(&["plan", "apply", &plan, "--repeat", "slow"]);
     site.ok(&["runbook", "resume", "latest"]);
     assert_eq!(site.effects(), ["before", "after"]);
     assert_eq!((lines(&site.path("sandbox/once")), lines(&slow)), (1, 2), "the plan was not begun anew");

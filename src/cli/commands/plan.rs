@@ -231,7 +231,7 @@ pub struct ApplyArgs {
     #[arg(long, value_name = "STEP")]
     pub assume_done: Vec<String>,
 
-    /// Run this step in doubt again; repeatable
+    /// Run this step in doubt again, or those of a component or group; repeatable
     #[arg(long, value_name = "STEP")]
     pub repeat: Vec<String>,
 

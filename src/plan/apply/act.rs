@@ -1,8 +1,7 @@
 //! Executes one step.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
@@ -49,8 +48,10 @@ pub struct Shared<'a> {
     pub attached: Mutex<Vec<String>>,
     /// The target disks that any session of this run has started to overwrite, keyed by name.
     pub begun_disks: Mutex<BTreeMap<String, BegunDisk>>,
-    /// The number of entries that this session could not restore exactly.
-    pub incomplete: AtomicU64,
+    /// The steps of this session that could not restore every entry exactly.
+    pub incomplete: Mutex<BTreeSet<String>>,
+    /// The steps that `--repeat` selects.
+    pub repeat: BTreeSet<String>,
     /// The durable journal of intents and outcomes.
     pub journal: Arc<Mutex<Journal>>,
 }
@@ -99,7 +100,7 @@ impl Shared<'_> {
         if (in_doubt || action.volatile || asks_first) && !binds {
             match &action.check {
                 Some(check) if self.is_done(step, action, check)? => return Ok(How::Already),
-                _ if in_doubt && !action.repeatable && !self.context.options.repeat.contains(&step.id) => {
+                _ if in_doubt && !action.repeatable && !self.repeat.contains(&step.id) => {
                     return Err(StepError::waiting(format!(
                         "an earlier run was interrupted during this step, so it may or may not be done; \
                          check, then use --assume-done {0} or --repeat {0}",
@@ -298,7 +299,7 @@ impl Shared<'_> {
         }
         if summary.incomplete_count > 0 {
             let entries = summary.incomplete_count;
-            self.incomplete.fetch_add(entries, Ordering::Relaxed);
+            lock(&self.incomplete).insert(step.id.clone());
             self.note(&Line::Incomplete { step: step.id.clone(), entries })?;
         }
         Ok(Load {

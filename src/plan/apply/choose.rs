@@ -12,8 +12,7 @@ pub fn choose(plan: &Plan, options: &Options) -> Result<BTreeSet<String>, PlanEr
     let mut chosen: BTreeSet<String> = if options.only.is_empty() {
         steps.iter().map(|step| step.id.clone()).collect()
     } else {
-        let named: Result<Vec<_>, PlanError> = options.only.iter().map(|name| meant(plan, name)).collect();
-        named?.into_iter().flatten().collect()
+        all_meant(plan, &options.only)?
     };
     if let Some(name) = &options.from {
         let first = meant(plan, name)?;
@@ -30,6 +29,12 @@ pub fn choose(plan: &Plan, options: &Options) -> Result<BTreeSet<String>, PlanEr
         steps.iter().filter(|step| step.component == super::sandbox::COMPONENT).map(|step| step.id.clone()),
     );
     Ok(chosen)
+}
+
+/// The ids of the steps that any of `names` selects.
+pub fn all_meant(plan: &Plan, names: &[String]) -> Result<BTreeSet<String>, PlanError> {
+    let named: Result<Vec<_>, PlanError> = names.iter().map(|name| meant(plan, name)).collect();
+    Ok(named?.into_iter().flatten().collect())
 }
 
 /// The ids of the steps that `name` selects: a step, a component, or a group.

@@ -1,6 +1,6 @@
 //! The journal of a run: intents, outcomes, and the steps that an interrupted run left in doubt.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
 
@@ -125,8 +125,8 @@ pub struct Past {
     /// The target disks that the run has started to overwrite, keyed by name.
     pub disks: BTreeMap<String, BegunDisk>,
     pub observations: Vec<Observation>,
-    /// The number of entries that were not restored exactly.
-    pub incomplete: u64,
+    /// The steps that could not restore every entry exactly.
+    pub incomplete: BTreeSet<String>,
     pub is_over: bool,
     /// The last name given with `--once`.
     pub once: Option<String>,
@@ -182,7 +182,7 @@ impl Past {
                 (known.in_doubt, known.attempts, known.why) = (false, attempt, Some(why));
                 known.lost_seconds += seconds;
             }
-            Line::Incomplete { entries, .. } => self.incomplete += entries,
+            Line::Incomplete { step, .. } => _ = self.incomplete.insert(step),
             Line::End { .. } => self.is_over = true,
         }
         Ok(())

@@ -1,8 +1,7 @@
 //! One session of a run, from taking the lock to writing the record. A resumed run has several.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Instant;
 
@@ -15,12 +14,12 @@ use crate::plan::apply::record::{Outcome, RunRecord, SCHEMA, StepRecord};
 use crate::plan::apply::sandbox::{self, Confinement, Removal};
 use crate::plan::apply::schedule::{Ending, Progress, Schedule, is_done, is_volatile};
 use crate::plan::apply::{Context, choose, directory, disks, keep, release, warmth};
-use crate::plan::artefact::{Part, RootFound, Step, Work};
+use crate::plan::artefact::{RootFound, Step, Work};
 use crate::plan::changes;
 use crate::plan::error::PlanError;
 use crate::plan::evidence;
 use crate::plan::file::model::TargetKind;
-use crate::plan::forecast::{Objective, Verdict};
+use crate::plan::forecast::{Objective, State, Verdict};
 use crate::plan::verify;
 use crate::restore::cold::Warming;
 use crate::sys::error::SysError;
@@ -122,7 +121,8 @@ impl<'a> Session<'a> {
             once: self.once(),
         };
         self.note(&line)?;
-        self.take_words()?;
+        let repeat = choose::all_meant(context.plan, &context.options.repeat)?;
+        self.assume_done()?;
         self.forget_volatile();
         self.needs_are_met()?;
         self.confirm_disks()?;
@@ -135,12 +135,13 @@ impl<'a> Session<'a> {
             bindings: Mutex::new(Bindings::default()),
             attached: Mutex::default(),
             begun_disks: Mutex::new(self.past.disks.clone()),
-            incomplete: AtomicU64::new(0),
+            incomplete: Mutex::default(),
+            repeat,
             journal: self.journal.clone(),
         };
         let schedule = Schedule { context, shared: &shared, chosen: &self.chosen, begun: self.begun };
         let result = schedule.run(&mut self.progress);
-        self.past.incomplete += shared.incomplete.load(Ordering::Relaxed);
+        self.past.incomplete.append(&mut lock(&shared.incomplete));
         if result.is_ok() {
             self.cleanup(&shared);
         }
@@ -158,16 +159,9 @@ impl<'a> Session<'a> {
         log::note(&self.journal, self.context.clock, line)
     }
 
-    /// Applies `--assume-done` and `--repeat`.
-    fn take_words(&mut self) -> Result<(), PlanError> {
-        let mut assumed = BTreeSet::new();
-        for name in &self.context.options.assume_done {
-            assumed.extend(choose::meant(self.context.plan, name)?);
-        }
-        for name in &self.context.options.repeat {
-            choose::meant(self.context.plan, name)?;
-        }
-        for id in assumed {
+    /// Applies `--assume-done`.
+    fn assume_done(&mut self) -> Result<(), PlanError> {
+        for id in choose::all_meant(self.context.plan, &self.context.options.assume_done)? {
             if is_done(&self.progress, &id) {
                 continue;
             }
@@ -329,19 +323,15 @@ impl<'a> Session<'a> {
         }
         let was_there = content.expects.root == RootFound::Empty;
         let removal = sandbox::remove(&content.target, was_there, ended);
-        self.warnings.extend(removal.left.iter().map(|what| {
-            format!(
-                "the sandbox could not be removed: \
-             {what}"
-            )
-        }));
+        self.warnings
+            .extend(removal.left.iter().map(|what| format!("the sandbox could not be removed: {what}")));
         Some(removal)
     }
 
     fn outcome(&self) -> Outcome {
         let endings = self.progress.endings.values();
         // Report incomplete entries at once, even if the plan has steps left.
-        let mut outcome = if self.past.incomplete > 0 {
+        let mut outcome = if !self.past.incomplete.is_empty() {
             Outcome::Partial
         } else if self.is_unfinished() {
             Outcome::Unfinished
@@ -468,18 +458,33 @@ impl<'a> Session<'a> {
     }
 
     /// Whether the recovery time objectives were met, including time spent waiting for the user.
+    /// A failed, skipped or incomplete step misses its objectives. Pending work has no verdict until late.
     fn verdicts(&self, total_seconds: f64) -> Vec<Verdict> {
         let content = &self.context.plan.content;
-        let mut ends: BTreeMap<&str, f64> = BTreeMap::new();
-        for step in &content.steps {
-            let end = self.progress.times.get(&step.id).map_or(0.0, |(_, end)| *end);
-            let latest = ends.entry(&step.component).or_default();
-            *latest = latest.max(end);
-        }
-        content.verdicts(Objective::Rto, |part| {
-            let end = |part: &Part| self.past.seconds + ends.get(part.name.as_str()).copied().unwrap_or(0.0);
-            let seconds = part.map_or(total_seconds, end);
+        let steps_of = |name: Option<&String>| -> Vec<&String> {
+            let own = content.steps.iter().filter(|step| name.is_none_or(|name| step.component == *name));
+            own.map(|step| &step.id).collect()
+        };
+        let are_done = |ids: &[&String]| ids.iter().all(|id| is_done(&self.progress, id));
+        let mut verdicts = content.verdicts(Objective::Rto, |part| {
+            let done = part.map(|part| steps_of(Some(&part.name))).filter(|ids| are_done(ids));
+            let seconds = done.map_or(total_seconds, |ids| {
+                let times = ids.into_iter().filter_map(|id| self.progress.times.get(id));
+                self.past.seconds + times.map(|(_, end)| *end).fold(0.0, f64::max)
+            });
             (seconds, seconds)
-        })
+        });
+        let fell_short = |id: &&String| {
+            self.past.incomplete.contains(*id)
+                || matches!(self.progress.endings.get(*id), Some(Ending::Failed(_) | Ending::Skipped(_)))
+        };
+        verdicts.retain_mut(|verdict| {
+            let ids = steps_of(verdict.component.as_ref());
+            if ids.iter().any(fell_short) {
+                verdict.state = State::Missed;
+            }
+            verdict.state == State::Missed || are_done(&ids)
+        });
+        verdicts
     }
 }

@@ -49,10 +49,7 @@ pub fn steps(
         let there = dumps.iter().map(|dump| dump.name.as_str()).collect::<Vec<_>>().join(", ");
         return Err(making.fault(format!("the snapshot has no dump {missing:?}; it has {there}")));
     }
-    let is_meant = |dump: &&&Attachment| {
-        (component.only.is_empty() || component.only.contains(&dump.name))
-            && !component.exclude.contains(&dump.name)
-    };
+    let is_meant = |dump: &&&Attachment| component.selects(|name| name == dump.name);
     let mut steps = Vec::new();
     for dump in dumps.iter().filter(is_meant) {
         let server = server(making, dump, servers)?;

@@ -52,6 +52,20 @@ pub fn ends_of(steps: &[Step], component: &str) -> Vec<String> {
     own.iter().filter(|step| !is_waited_for(&step.id)).map(|step| step.id.clone()).collect()
 }
 
+/// The steps that `component` waits for. A dependency without steps passes on its own dependencies.
+pub fn awaited(steps: &[Step], needs: &BTreeMap<String, BTreeSet<String>>, component: &str) -> Vec<String> {
+    let mut all = Vec::new();
+    for need in &needs[component] {
+        let mut ends = ends_of(steps, need);
+        if ends.is_empty() {
+            ends = awaited(steps, needs, need);
+        }
+        ends.retain(|id| !all.contains(id));
+        all.extend(ends);
+    }
+    all
+}
+
 /// Sorts `steps` into dependency order, otherwise preserving their order.
 pub fn sort(steps: Vec<Step>) -> Result<Vec<Step>, PlanError> {
     let ids: BTreeSet<&str> = steps.iter().map(|step| step.id.as_str()).collect();

@@ -21,6 +21,7 @@ use crate::sys::disk;
 use crate::sys::mounts::can_mount;
 use crate::system::action::{Action, CommandLine, DiskIdentity, Operation, Place, Stage, TargetDisk};
 use crate::system::capture;
+use crate::system::model::accounts::Accounts;
 use crate::system::model::boot::Firmware;
 use crate::system::model::containers::Engine;
 use crate::system::model::{DIRECTORY, FILE_NAME, SystemState};
@@ -119,14 +120,16 @@ impl Machine {
 
     /// Actions for everything that the running system below `target` lacks.
     fn converge(mut self, context: &Context<'_>, target: &Target) -> Result<Self, PlanError> {
-        let Some(state) = &self.state else { return Err(fault("packages", NO_STATE)) };
+        let Some(mut state) = self.state.clone() else { return Err(fault("packages", NO_STATE)) };
         let options =
             capture::Options { root: target.root.clone().into(), ..capture::Options::new(context.now) };
-        let here = capture::capture(&options, context.interrupt, context.monitor).map_err(PlanError::Look)?;
+        let mut here =
+            capture::capture(&options, context.interrupt, context.monitor).map_err(PlanError::Look)?;
+        select(context.file, &mut state, &mut here.state)?;
         // Accounts are finalised in the packages stage if the plan has both components, else under users.
         let kinds: BTreeSet<&str> = context.file.component.values().map(|one| one.kind.as_str()).collect();
         let has_packages = kinds.contains("packages") && kinds.contains("users");
-        let asked = Converge { captured: state, here: &here.state, root: &target.root, has_packages };
+        let asked = Converge { captured: &state, here: &here.state, root: &target.root, has_packages };
         let rebuild = converge::plan(&asked).map_err(|error| fault("packages", chain(&error)))?;
         self.actions = rebuild.actions;
         self.warnings = rebuild.warnings;
@@ -212,11 +215,86 @@ impl Machine {
         let Some(state) = &self.state else {
             return Err(making.fault("the snapshot has no system state, so its containers are unknown"));
         };
+        let all = state.containers.engines.iter().flat_map(|engine| &engine.containers);
+        expect_known(making.name, making.component, |name| all.clone().any(|one| one.name == name))?;
         let mut steps = Vec::new();
         for engine in &state.containers.engines {
             steps.extend(images(making, engine));
         }
         if steps.is_empty() { Err(making.fault("no captured container is selected")) } else { Ok(steps) }
+    }
+}
+
+/// Applies `only` and `exclude` to the packages, accounts and units that are about to be compared.
+fn select(file: &PlanFile, captured: &mut SystemState, here: &mut SystemState) -> Result<(), PlanError> {
+    for (title, component) in file.component.iter().filter(|(_, one)| is_converged(one)) {
+        let Component { kind, only, exclude, .. } = component;
+        // All components of a kind share one list of actions.
+        if file
+            .component
+            .values()
+            .any(|one| one.kind == *kind && (one.only != *only || one.exclude != *exclude))
+        {
+            let why = format!("components of kind {kind} differ in `only` or `exclude`; merge them into one");
+            return Err(fault(title, why));
+        }
+        match kind.as_str() {
+            "packages" => {
+                let packages = &mut captured.packages.installed;
+                expect_known(title, component, |name| packages.iter().any(|one| one.name == name))?;
+                for list in [packages, &mut here.packages.installed] {
+                    list.retain(|one| component.selects(|name| name == one.name));
+                }
+            }
+            "services" => {
+                let units = &mut captured.services.units;
+                let means =
+                    |name: &str, unit: &str| name == unit || unit.strip_suffix(".service") == Some(name);
+                expect_known(title, component, |name| units.iter().any(|one| means(name, &one.name)))?;
+                units.retain(|one| component.selects(|name| means(name, &one.name)));
+            }
+            _ => select_accounts(title, component, &mut captured.accounts, &here.accounts)?,
+        }
+    }
+    Ok(())
+}
+
+/// Keeps the selected users and groups, and the groups of those users. A primary group cannot be excluded.
+fn select_accounts(
+    title: &str,
+    component: &Component,
+    captured: &mut Accounts,
+    here: &Accounts,
+) -> Result<(), PlanError> {
+    let Accounts { users, groups, .. } = captured;
+    expect_known(title, component, |name| {
+        users.iter().any(|one| one.name == name) || groups.iter().any(|one| one.name == name)
+    })?;
+    let is_selected = |account: &String| component.selects(|name| name == account);
+    users.retain(|user| is_selected(&user.name));
+    groups.retain(|group| {
+        is_selected(&group.name)
+            || users.iter().any(|user| user.gid == group.gid)
+            || (group.members.iter().any(is_selected) && !component.exclude.contains(&group.name))
+    });
+    for group in groups {
+        let existing = here.groups.iter().find(|one| one.name == group.name);
+        group
+            .members
+            .retain(|member| is_selected(member) || existing.is_some_and(|one| one.members.contains(member)));
+    }
+    Ok(())
+}
+
+/// Fails if `only` has a name that was not captured: a typo would otherwise restore nothing and succeed.
+fn expect_known(
+    title: &str,
+    component: &Component,
+    is_known: impl Fn(&str) -> bool,
+) -> Result<(), PlanError> {
+    match component.only.iter().find(|name| !is_known(name)) {
+        Some(name) => Err(fault(title, format!("`only` names {name:?}, which is not in the snapshot"))),
+        None => Ok(()),
     }
 }
 
@@ -262,12 +340,11 @@ fn word_of(stage: Stage) -> &'static str {
 fn images(making: &Making<'_>, engine: &Engine) -> Vec<Step> {
     let component = making.component;
     let program = component.method.clone().unwrap_or_else(|| engine.name.clone());
-    let is_meant = |name: &String| {
-        (component.only.is_empty() || component.only.contains(name)) && !component.exclude.contains(name)
-    };
     let mut seen = BTreeSet::new();
     let mut steps = Vec::new();
-    for container in engine.containers.iter().filter(|container| is_meant(&container.name)) {
+    for container in
+        engine.containers.iter().filter(|container| component.selects(|name| name == container.name))
+    {
         let image = engine.images.iter().find(|image| image.id == container.image_id);
         // The digest always means the same image; a tag may have moved.
         let reference = image.and_then(|image| image.digests.first()).unwrap_or(&container.image).clone();

@@ -85,9 +85,7 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
         let component = &file.component[name];
         let snapshot = &snapshots[&spec_of(file, component)];
         let mut after: Vec<String> = graph::ends_of(&steps, sandbox::COMPONENT);
-        for need in &needs[name] {
-            after.extend(graph::ends_of(&steps, need));
-        }
+        after.extend(graph::awaited(&steps, &needs, name));
         let making = Making { file, root: &target.root, name, component, snapshot: snapshot.id, after };
         let mut made = make(context, &making, snapshot, (&machine, &mut servers), &steps)?;
         for step in &mut made {

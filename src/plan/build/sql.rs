@@ -38,7 +38,9 @@ fn server<'s>(
     let is_elsewhere = verify.host.is_some() || verify.port.is_some() || verify.inside;
     if making.file.target.kind != TargetKind::Sandbox || is_elsewhere && verify.dump.is_none() {
         return match &verify.dump {
-            Some(_) => Err(making.fault("`dump` of a verification names a server that a sandbox starts")),
+            Some(_) => {
+                Err(making.fault("a verification can use `dump` only in a sandbox; use `host` or `port`"))
+            }
             None => Ok(None),
         };
     }

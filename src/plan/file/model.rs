@@ -197,6 +197,14 @@ pub struct Component {
     pub user: Option<String>,
 }
 
+impl Component {
+    /// Whether `only` and `exclude` select an item. `matches` tells whether a name refers to that item.
+    pub fn selects(&self, matches: impl Fn(&str) -> bool) -> bool {
+        let lists = |names: &[String]| names.iter().any(|name| matches(name));
+        (self.only.is_empty() || lists(&self.only)) && !lists(&self.exclude)
+    }
+}
+
 /// One verification. Its keys have already been validated against its kind.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields, default)]

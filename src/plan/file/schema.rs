@@ -168,7 +168,11 @@ const COMPONENTS: &[Variant] = &[
     variant("users", "Users and groups.", &[CHOSEN]),
     variant("services", "Enabled services.", &[CHOSEN]),
     variant("databases", "Dumps, loaded into their servers.", &[DATABASES]),
-    variant("containers", "Containers.", &[CHOSEN]),
+    variant(
+        "containers",
+        "Containers.",
+        &[CHOSEN, &[field("method", NAME, "The program that pulls images (default: the captured engine).")]],
+    ),
     variant("boot", "The boot loader and the initial RAM disk.", &[]),
     variant("command", "A command of your own.", &[COMMAND]),
 ];
@@ -191,8 +195,7 @@ const FILES: &[Field] = &[
 
 const CHOSEN: &[Field] = &[
     field("only", Kind::Texts, "Only these names (default: all)."),
-    field("exclude", Kind::Texts, "Names that are left out."),
-    field("method", NAME, "The method, if there are several."),
+    field("exclude", Kind::Texts, "Names to leave out. A dependency or restored files may still add them."),
 ];
 
 const DATABASES: &[Field] = &[

@@ -9,7 +9,7 @@ use crate::runbook::engine::describe::lifeboat_words;
 use crate::runbook::engine::program::{self, Prepared, hide, prepare, resolve};
 use crate::runbook::engine::scope::Scope;
 use crate::runbook::engine::step::Done;
-use crate::runbook::engine::{DEPTH_MAX, Engine, Flow};
+use crate::runbook::engine::{Engine, Flow};
 use crate::runbook::error::RunbookError;
 use crate::runbook::expr::Template;
 use crate::runbook::model::{Action, HttpCall, Nested, Notify, OutputForm, Step, Wait};
@@ -317,19 +317,15 @@ impl Engine<'_> {
         nested: &Nested,
         values: &Value,
     ) -> Result<Done, RunbookError> {
-        let Some(runbook) = self.runbooks.get(&nested.name).filter(|_| scope.depth < DEPTH_MAX) else {
-            return Ok(Done::never(format!("runbook {} is not part of this run", nested.name)));
-        };
-        let inputs = match Scope::inputs_of(runbook, &nested.inputs, values) {
-            Ok(inputs) => inputs,
+        let inner = match self.inner_scope(scope, path, nested, values) {
+            Ok(inner) => inner,
             Err(why) => return Ok(Done::never(why)),
         };
-        let inner = Scope { runbook, prefix: format!("{path}/"), inputs, depth: scope.depth + 1 };
         match self.scope(&inner)? {
             Flow::On => {}
             Flow::RollBack => {
                 return Ok(match self.roll_back(&inner)? {
-                    Flow::On => Done::never("what it had done was undone"),
+                    Flow::On => Done::never("the nested runbook failed and was rolled back"),
                     flow => Done::Not(flow),
                 });
             }
@@ -337,7 +333,7 @@ impl Engine<'_> {
         }
         let seen = self.log.with(|state| inner.values(state, Some(step)));
         let mut outputs = Map::new();
-        for output in &runbook.outputs {
+        for output in &inner.runbook.outputs {
             match output.value.render(&seen) {
                 Ok(text) => outputs.insert(output.name.clone(), Value::from(text)),
                 Err(error) => return Ok(Done::never(error)),

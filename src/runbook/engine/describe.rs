@@ -165,7 +165,7 @@ fn count(quorum: u32) -> String {
 fn waiting(step: &Step, asking: &Asking, values: &Value) -> Vec<String> {
     let mut lines = Vec::new();
     let who = if asking.who.is_empty() { "anybody".to_owned() } else { list(&asking.who, values) };
-    let time = step.timeout.map_or("without end".to_owned(), |time| format!("for {}", spell(time)));
+    let time = step.timeout.map_or("with no time limit".to_owned(), |time| format!("for {}", spell(time)));
     lines.push(format!("wait for {who}, {time}"));
     if !asking.notify.is_empty() {
         lines.push(format!("notify {} that an answer is needed", list(&asking.notify, values)));
@@ -176,7 +176,7 @@ fn waiting(step: &Step, asking: &Asking, values: &Value) -> Vec<String> {
     if step.timeout.is_some() {
         lines.push(match &asking.on_timeout {
             OnTimeout::Fail => "then fail".into(),
-            OnTimeout::Proceed => "then continue as if they had".into(),
+            OnTimeout::Proceed => "then continue without an answer".into(),
             OnTimeout::Choose(value) => format!("then choose {value}"),
         });
     }

@@ -25,7 +25,7 @@ use crate::base::time::Clock;
 use crate::runbook::answer::{judge, read_inbox};
 use crate::runbook::engine::log::Log;
 use crate::runbook::error::RunbookError;
-use crate::runbook::model::{Action, Runbook, Step};
+use crate::runbook::model::{Action, Nested, OnFailure, Runbook, Step};
 use crate::runbook::order::order;
 use crate::runbook::read;
 use crate::runbook::record::{Deed, Record, RunEnd, StepEnd};
@@ -224,22 +224,79 @@ impl Engine<'_> {
         Ok(worst)
     }
 
-    /// Undoes a runbook's finished steps in reverse order.
+    /// The scope of the runbook that the step at `path` runs.
+    fn inner_scope(
+        &self,
+        scope: &Scope<'_>,
+        path: &str,
+        nested: &Nested,
+        values: &Value,
+    ) -> Result<Scope<'_>, String> {
+        let runbook = self.runbooks.get(&nested.name).filter(|_| scope.depth < DEPTH_MAX);
+        let runbook = runbook.ok_or_else(|| format!("runbook {} is not part of this run", nested.name))?;
+        let inputs = Scope::inputs_of(runbook, &nested.inputs, values)?;
+        Ok(Scope { runbook, prefix: format!("{path}/"), inputs, depth: scope.depth + 1 })
+    }
+
+    /// Undoes a runbook's finished steps, and halts the run if any of them could not be undone.
     fn roll_back(&self, scope: &Scope<'_>) -> Result<Flow, RunbookError> {
-        let done: Vec<String> = self.log.with(|state| {
-            let is_done = |path: &&String| state.ended(path) == Some(StepEnd::Done);
-            state.order.iter().rev().filter(is_done).cloned().collect()
-        });
-        for path in done {
-            let Some(id) = path.strip_prefix(scope.prefix.as_str()) else { continue };
-            let undo = scope.runbook.step(id).and_then(|step| step.rollback.as_ref());
-            let Some(step) = undo.and_then(|undo| scope.runbook.step(&undo.name)) else { continue };
-            let flow = self.step(scope, step, format!("{}{}@{id}", scope.prefix, step.id))?;
+        let mut failed = Vec::new();
+        let flow = self.undo_all(scope, &mut failed)?;
+        let (Flow::On, Some(step)) = (flow, failed.first().cloned()) else { return Ok(flow) };
+        let why = format!("the rollback is incomplete: {} did not succeed", failed.join(", "));
+        self.log.write(Record::Halted { step, why })?;
+        Ok(Flow::Halt)
+    }
+
+    /// Runs undo steps in reverse order. Those that fail without stopping the run are added to `failed`.
+    fn undo_all(&self, scope: &Scope<'_>, failed: &mut Vec<String>) -> Result<Flow, RunbookError> {
+        for path in self.log.with(|state| state.order.clone()).into_iter().rev() {
+            let id = path.strip_prefix(scope.prefix.as_str());
+            let Some(step) = id.and_then(|id| scope.runbook.step(id)) else { continue };
+            let is_done = self.log.with(|state| state.ended(&path) == Some(StepEnd::Done));
+            let undo = step.rollback.as_ref().and_then(|undo| scope.runbook.step(&undo.name));
+            let flow = match (undo, &step.action) {
+                (Some(undo), _) if is_done => self.undo(scope, undo, step, failed)?,
+                (_, Action::Nested(nested)) => {
+                    let values = self.log.with(|state| scope.values(state, Some(step)));
+                    match self.inner_scope(scope, &path, nested, &values) {
+                        Ok(inner) => self.undo_all(&inner, failed)?,
+                        Err(_) => {
+                            failed.extend(is_done.then_some(path));
+                            Flow::On
+                        }
+                    }
+                }
+                _ => Flow::On,
+            };
             if flow > Flow::RollBack {
                 return Ok(flow);
             }
         }
         Ok(Flow::On)
+    }
+
+    /// Runs the step that undoes `step`. If `undo` fails, a successful `on_failure` step takes its place.
+    fn undo(
+        &self,
+        scope: &Scope<'_>,
+        undo: &Step,
+        step: &Step,
+        failed: &mut Vec<String>,
+    ) -> Result<Flow, RunbookError> {
+        let path = format!("{}@{}", scope.path(undo), step.id);
+        let fallback = match &undo.on_failure {
+            OnFailure::Step(handler) => Some(format!("{}{}@{}", scope.prefix, handler.name, undo.id)),
+            _ => None,
+        };
+        let retries = fallback.is_none() || self.log.with(|state| state.decisions.contains_key(&path));
+        let flow = self.step_or_retry(scope, undo, path.clone(), retries)?;
+        let has_failed = self.log.with(|state| match state.ended(&path) {
+            Some(StepEnd::Failed) => fallback.is_none_or(|path| state.ended(&path) != Some(StepEnd::Done)),
+            _ => state.steps.get(&path).is_some_and(|known| known.is_blocked()),
+        });
+        failed.extend(has_failed.then_some(path));
+        Ok(flow)
     }
 
     /// Polls the inbox and forwards interrupts until `over` is set.

@@ -13,7 +13,7 @@ use crate::runbook::engine::{Engine, Flow, is_composite};
 use crate::runbook::error::RunbookError;
 use crate::runbook::model::{Action, Drill, OnFailure, Step};
 use crate::runbook::record::{Answer, Deed, Mode, Record, StepEnd};
-use crate::runbook::state::Progress;
+use crate::runbook::state::{Progress, SKIPPED_IN_DRILL, StepState};
 
 /// How long to wait for a program that is still running after its run was interrupted.
 const SURVIVORS_LIMIT: Duration = Duration::from_secs(60);
@@ -60,6 +60,17 @@ impl Done {
 impl Engine<'_> {
     /// Runs or resumes a step, and returns how the run continues.
     pub fn step(&self, scope: &Scope<'_>, step: &Step, path: String) -> Result<Flow, RunbookError> {
+        self.step_or_retry(scope, step, path, matches!(step.on_failure, OnFailure::Halt))
+    }
+
+    /// Like `step`; `retries` says whether to try again if the step failed before the run was resumed.
+    pub fn step_or_retry(
+        &self,
+        scope: &Scope<'_>,
+        step: &Step,
+        path: String,
+        retries: bool,
+    ) -> Result<Flow, RunbookError> {
         if self.stop.is_set() {
             return Ok(Flow::Stop);
         }
@@ -67,16 +78,16 @@ impl Engine<'_> {
         let mut attempts = self.log.with(|state| state.steps.get(&path).map_or(0, |known| known.attempts));
         match progress {
             Some(Progress::Ended(StepEnd::Done | StepEnd::Skipped)) => return Ok(Flow::On),
-            Some(Progress::Ended(StepEnd::Failed)) => match step.on_failure {
-                // A resumed run tries the step again, unless somebody has done it by hand.
-                OnFailure::Halt => match self.log.with(|state| state.decisions.get(&path).cloned()) {
+            // A resumed run tries the step again, unless somebody has done it by hand.
+            Some(Progress::Ended(StepEnd::Failed)) if retries => {
+                match self.log.with(|state| state.decisions.get(&path).cloned()) {
                     Some(told) if told.deed == Deed::Done => {
                         return self.take_for_done(&path, "a person", Some(&told));
                     }
                     _ => attempts = 0,
-                },
-                _ => return self.failed(scope, step, &path, String::new()),
-            },
+                }
+            }
+            Some(Progress::Ended(StepEnd::Failed)) => return self.failed(scope, step, &path, String::new()),
             None => {}
             Some(Progress::InDoubt) if !is_composite(&step.action) => {
                 match self.settle(scope, step, &path)? {
@@ -168,11 +179,10 @@ impl Engine<'_> {
     fn is_due(&self, scope: &Scope<'_>, step: &Step) -> Due {
         for need in &step.needs {
             let needed = format!("{}{}", scope.prefix, need.name);
-            let (end, error) = self.log.with(|state| {
+            let (end, is_blocked) = self.log.with(|state| {
                 let known = state.steps.get(&needed);
-                (state.ended(&needed), known.and_then(|known| known.error.clone()))
+                (state.ended(&needed), known.is_some_and(StepState::is_blocked))
             });
-            let is_blocked = error.is_some_and(|error| error.starts_with("it needs "));
             match end {
                 Some(StepEnd::Failed) => return Due::No(format!("it needs {}, which failed", need.name)),
                 Some(StepEnd::Skipped) if is_blocked => {
@@ -189,7 +199,7 @@ impl Engine<'_> {
             Some((Err(error), _)) => return Due::Unclear(error),
         }
         let is_drill = self.log.with(|state| state.header.mode == Mode::Drill);
-        if is_drill && step.drill == Drill::Skip { Due::No("this is a drill".into()) } else { Due::Yes }
+        if is_drill && step.drill == Drill::Skip { Due::No(SKIPPED_IN_DRILL.into()) } else { Due::Yes }
     }
 
     fn end(&self, path: &str, end: StepEnd, error: Option<String>) -> Result<(), RunbookError> {

@@ -138,7 +138,7 @@ impl Known<'_> {
         let Some(name) = &reference.name else {
             let roots = ["inputs", "vars", "steps", "run"].map(str::to_owned).to_vec();
             let text = if roots.contains(&reference.root) {
-                format!("`{}` is followed by a dot and a name", reference.root)
+                format!("`{0}` must be followed by a dot and a name, as in `{0}.NAME`", reference.root)
             } else {
                 format!("there is no `{}`", reference.root)
             };

@@ -13,7 +13,7 @@ use crate::base::time::Timestamp;
 use crate::runbook::model::{Phase, Runbook};
 use crate::runbook::record::{Record, RunEnd, StepEnd};
 use crate::runbook::runs::Read;
-use crate::runbook::state::{Progress, RunState, StepState, between};
+use crate::runbook::state::{Progress, RunState, SKIPPED_IN_DRILL, StepState, between};
 
 pub use crate::runbook::report::text::{document, line};
 
@@ -116,7 +116,7 @@ pub fn report(read: &Read, runbook: Option<&Runbook>, copied_lines: Option<usize
     let is_composite = |step: &&StepReport| step.kind == "parallel" || step.kind == "runbook";
     let machine = steps.iter().filter(|step| !is_pause(step) && !is_composite(step));
     let rto = runbook.and_then(|runbook| runbook.rto);
-    let recovered = recovered(state);
+    let recovered = recovered(state, runbook);
     let is_over = matches!(state.end, Some((RunEnd::Done | RunEnd::DoneWithFailures, _, _)));
     Report {
         schema: "lifeboat.runbook-report/1",
@@ -181,21 +181,37 @@ fn shortfall(step: &StepState) -> Option<String> {
     Some(told.unwrap_or(kind.meaning()).to_owned())
 }
 
-/// The time until the last recovery step ended; `None` if any of them failed, even in part.
-fn recovered(state: &RunState) -> Option<Duration> {
+/// Whether skipping the step left work undone, unlike a branch that `when` did not take.
+fn is_omitted(step: &StepState) -> bool {
+    let restores = ["restore", "rescue", "database", "plan"].contains(&step.kind.as_str());
+    step.is_blocked() || (restores && step.error.as_deref() == Some(SKIPPED_IN_DRILL))
+}
+
+/// The time until the last recovery step ended. `None` if any of them failed (even in part), was omitted or
+/// was never reached, or if the run was rolled back.
+fn recovered(state: &RunState, runbook: Option<&Runbook>) -> Option<Duration> {
+    let has_unreached = runbook.is_some_and(|runbook| {
+        let handlers = runbook.handler_ids();
+        let mut due = runbook.steps.iter().filter(|step| !handlers.contains(&step.id));
+        due.any(|step| step.phase == Phase::Recovery && !state.steps.contains_key(&step.id))
+    });
     let of_recovery = state.steps.values().filter(|step| step.phase == Phase::Recovery.as_str());
-    let is_whole = |step: &&StepState| {
-        step.progress != Progress::Ended(StepEnd::Failed)
-            && step.status != Some(i64::from(ErrorKind::Partial.exit_status()))
+    let is_whole = |step: &StepState| match step.progress {
+        Progress::Ended(StepEnd::Done) => step.status != Some(i64::from(ErrorKind::Partial.exit_status())),
+        Progress::Ended(StepEnd::Skipped) => !is_omitted(step),
+        _ => false,
     };
-    let ends: Option<Vec<Timestamp>> = of_recovery.map(|step| Some(step).filter(is_whole)?.ended).collect();
-    ends?.into_iter().max().map(|last| between(state.began, last))
+    if has_unreached || state.rolling_back.is_some() || !of_recovery.clone().all(is_whole) {
+        return None;
+    }
+    let done = of_recovery.filter(|step| step.progress == Progress::Ended(StepEnd::Done));
+    done.filter_map(|step| step.ended).max().map(|last| between(state.began, last))
 }
 
 fn phases(state: &RunState, now: Timestamp) -> Vec<PhaseReport> {
     let of = |phase: &'static Phase| {
         let steps: Vec<&StepState> =
-            state.steps.values().filter(|step| step.phase == phase.as_str()).collect();
+            state.steps.values().filter(|step| step.phase == phase.as_str() && step.attempts > 0).collect();
         let first = steps.iter().map(|step| step.began).min()?;
         let last = steps.iter().map(|step| step.ended.unwrap_or(now)).max()?;
         let seconds = between(first, last).as_secs_f64();
@@ -217,7 +233,7 @@ fn gaps(read: &Read, rto: Option<Duration>, recovered: Option<Duration>) -> Vec<
         let why = step.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
         match step.progress {
             Progress::Ended(StepEnd::Failed) => gaps.push(format!("step {path} failed{why}")),
-            Progress::Ended(StepEnd::Skipped) if why.starts_with(": it needs ") => {
+            Progress::Ended(StepEnd::Skipped) if is_omitted(step) => {
                 gaps.push(format!("step {path} was skipped{why}"));
             }
             Progress::Ended(StepEnd::Done) if shortfall(step).is_some() => {

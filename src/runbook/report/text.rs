@@ -141,8 +141,9 @@ fn facts(report: &Report) -> Vec<(String, String)> {
             format!("{}{}", seconds(recovered), against.unwrap_or_default()),
         ));
     }
-    if report.recovered_seconds.is_none() && report.phases.iter().any(|one| one.phase == "recovery") {
-        facts.push(("Recovered".to_owned(), "NO: see the gaps".to_owned()));
+    if report.recovered_seconds.is_none() && report.steps.iter().any(|one| one.phase == "recovery") {
+        let answer = if report.gaps.is_empty() { "NO" } else { "NO: see the gaps" };
+        facts.push(("Recovered".to_owned(), answer.to_owned()));
     }
     if let Some(rpo) = report.rpo_seconds {
         facts.push(("Recovery point objective".to_owned(), spell(Duration::from_secs(rpo))));

@@ -267,5 +267,11 @@ fn conclude(context: &Context, state: &RunState, reached: Reached) -> CommandRes
             say(&format!("run {run} was interrupted; `lifeboat runbook resume {run}` continues it"))
         }
     }
+    if let Some(repo) = context.global.repo.as_ref().filter(|_| state.end.is_none()) {
+        say(&format!(
+            "hint: resume with --repo {}, so that the remaining steps use it too",
+            escape::shell(repo)
+        ));
+    }
     Ok(outcome)
 }

@@ -126,7 +126,7 @@ fn take_over(
 pub fn warn_of(ignored: &[String], context: &Context) {
     for what in ignored {
         let what = escape::text(what);
-        context.output.warn(&format!("warning: the run's journal is read without it: {what}"));
+        context.output.warn(&format!("warning: ignored while reading the run's journal: {what}"));
     }
 }
 

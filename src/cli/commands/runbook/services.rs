@@ -89,6 +89,8 @@ pub struct CliServices {
     secrets: CliSecrets,
     program: PathBuf,
     global: Vec<OsString>,
+    /// The value of `--repo`, for steps that name no repository.
+    repository: Option<String>,
     links: Option<(Links, String)>,
     host: String,
     runs: Runs,
@@ -116,6 +118,7 @@ impl CliServices {
             secrets: CliSecrets::of(context),
             program,
             global: global_words(context),
+            repository: context.global.repo.clone(),
             links,
             host: host(context),
             runs: runs.clone(),
@@ -339,7 +342,7 @@ pub fn commands_for(asks: &Asks) -> Vec<String> {
     }
 }
 
-/// The global options that a child process needs to use the same repository and files.
+/// The global options that a child process needs to use the same keys, files and limits.
 fn global_words(context: &Context) -> Vec<OsString> {
     let global = &context.global;
     let mut words: Vec<OsString> = Vec::new();
@@ -360,6 +363,17 @@ fn global_words(context: &Context) -> Vec<OsString> {
     }
     if let Some(command) = &global.passphrase_command {
         add("--passphrase-command", command.into());
+    }
+    let limits = [
+        ("--memory-limit", global.memory_limit),
+        ("--limit-upload", global.limit_upload),
+        ("--limit-download", global.limit_download),
+        ("--connections", global.connections.map(u64::from)),
+    ];
+    for (flag, limit) in limits {
+        if let Some(limit) = limit {
+            add(flag, limit.to_string().into());
+        }
     }
     // A failed child's output goes into the journal, which progress and success messages would clutter.
     words.extend(["--no-progress".into(), "--quiet".into()]);
@@ -394,7 +408,7 @@ impl Services for CliServices {
     fn lifeboat(&self, arguments: &[String], repository: Option<&str>) -> Invocation {
         let mut words: Vec<OsString> = arguments.iter().map(OsString::from).collect();
         words.extend(self.global.iter().cloned());
-        if let Some(repository) = repository {
+        if let Some(repository) = repository.or(self.repository.as_deref()) {
             words.extend(["--repo".into(), OsString::from(repository)]);
         }
         Invocation::new(&self.program, words)

@@ -18,7 +18,7 @@ use crate::runbook::record::Entry;
 use crate::runbook::report::line;
 use crate::runbook::runs::{Read, Runs, understand};
 use crate::runbook::services::Watcher as _;
-use crate::runbook::state::{RunState, between};
+use crate::runbook::state::{Progress, RunState, between};
 use crate::sys::clock::SystemClock;
 use crate::sys::journal;
 use crate::text::{escape, format};
@@ -106,10 +106,14 @@ fn text_of(run: &str, state: &RunState, is_active: bool) -> String {
     );
     for path in &state.order {
         let Some(step) = state.steps.get(path) else { continue };
-        let time = format::duration(between(step.began, step.ended.unwrap_or(now)));
+        let (word, until) = match step.progress {
+            Progress::Running | Progress::Retrying if !is_active => ("unfinished", state.latest),
+            progress => (progress.as_str(), step.ended.unwrap_or(end)),
+        };
+        let time = format::duration(between(step.began, until));
         let error = step.error.as_ref().map(|error| format!(": {error}")).unwrap_or_default();
         let title = if step.title == *path { String::new() } else { format!("  {}", step.title) };
-        let line = format!("  {:<9} {path}{title}, {time}{error}", step.progress.as_str());
+        let line = format!("  {word:<10} {path}{title}, {time}{error}");
         text.push_str(&format!("{}\n", escape::text(&line)));
     }
     if let Some((step, why)) = &state.halted {
