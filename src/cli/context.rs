@@ -104,6 +104,11 @@ impl Context {
         Ok(self.settings.get_or_init(|| settings))
     }
 
+    /// Uses `settings` in place of a configuration that could not be read.
+    pub fn fall_back_on(&self, settings: Settings) {
+        self.settings.get_or_init(|| settings);
+    }
+
     /// Reports non-fatal damage once. The command continues, but exits with a non-zero status.
     pub fn read_past(&self, damage: &str) {
         if self.past_damage.borrow_mut().insert(damage.to_owned()) {

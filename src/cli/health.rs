@@ -1,14 +1,15 @@
 //! Gathers the state of all backups: configuration, this machine's records and, on request, repositories.
 
 use std::collections::BTreeSet;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::cli::settings::model::JobSettings;
+use crate::cli::settings::HOOK_FILE;
+use crate::cli::settings::model::{JobSettings, Settings};
 use crate::cli::{kits, notifying, opening};
 use crate::drill::rescues::{self, Rescue};
 use crate::health::knowledge::{JobFacts, Knowledge};
@@ -48,6 +49,7 @@ pub fn picture(context: &Context, expects: bool) -> Result<Health, Failure> {
             unfinished(&Runs::of(&state)),
             restores(&state),
             kits::problem(context).into_iter().collect(),
+            lost_secrets(settings),
         ]
         .concat(),
     }))
@@ -81,6 +83,21 @@ fn jobs(context: &Context) -> Result<Vec<JobFacts>, Failure> {
         })
     });
     Ok(typed.collect())
+}
+
+/// Channels that cannot send because a secret file is missing, as on a recovered machine.
+pub fn lost_secrets(settings: &Settings) -> Vec<Problem> {
+    let problem = |(channel, file): (String, PathBuf)| {
+        let path = shell(&file.to_string_lossy());
+        let command = if file.ends_with(HOOK_FILE) {
+            "lifeboat setup --tell URL".into()
+        } else {
+            format!("(umask 077; cat > {path})")
+        };
+        let text = format!("channel {channel} cannot send: its secret file {path} is missing");
+        Problem::new("notifications", text, command)
+    };
+    settings.lost_secrets().into_iter().map(problem).collect()
 }
 
 fn undelivered(context: &Context) -> u64 {

@@ -58,12 +58,16 @@ pub struct Manifest {
 }
 
 impl Manifest {
+    pub fn opens(&self, repository: &RepositorySettings) -> bool {
+        let place =
+            |url: &str| directory_of(url).unwrap_or_else(|| url.split('?').next().unwrap_or(url).into());
+        self.urls.iter().any(|url| place(url) == place(&repository.url))
+    }
+
     /// The jobs that use a different repository from the kit's, as (job, repository) pairs. Empty if the
     /// kit's repository is not configured here, which means that the kit belongs to another site.
     pub fn jobs_elsewhere<'a>(&self, settings: &'a Settings) -> Vec<(&'a str, &'a str)> {
-        let place =
-            |url: &str| directory_of(url).unwrap_or_else(|| url.split('?').next().unwrap_or(url).into());
-        let is_its = |one: &RepositorySettings| self.urls.iter().any(|url| place(url) == place(&one.url));
+        let is_its = |one: &RepositorySettings| self.opens(one);
         if !settings.repository.values().any(is_its) {
             return Vec::new();
         }

@@ -8,7 +8,7 @@ use crate::base::time::Timestamp;
 use crate::health::goals::{Goal, goals};
 use crate::health::knowledge::Knowledge;
 use crate::health::objectives::Objectives;
-use crate::health::problems::Problem;
+use crate::health::problems::{Problem, SCHEDULE};
 use crate::health::record::{Attempt, Day, Figures, Replica};
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -136,7 +136,7 @@ impl Health {
         self.jobs.retain(|one| one.job == job);
         self.is_met = self.jobs.iter().flat_map(|job| &job.goals).all(|goal| !goal.is_missed);
         let about: Vec<&String> = self.jobs.iter().flat_map(|job| [&job.job, &job.repository]).collect();
-        self.problems.retain(|problem| about.contains(&&problem.about));
+        self.problems.retain(|problem| problem.about == SCHEDULE || about.contains(&&problem.about));
     }
 }
 
@@ -223,7 +223,7 @@ mod tests {
                 "home: the last backup is 27 h old; the limit is 26 h; the last attempt, 119 min ago, \
                  failed: said > lifeboat backup home",
                 "main: the last check is 67 h old; the limit is 50 h > lifeboat check --repo main",
-                "other hosts: what is known of them is 27 h old > lifeboat status --refresh",
+                "other hosts: their status was last refreshed 27 h ago > lifeboat status --refresh",
             ]
         );
     }

@@ -11,6 +11,9 @@ use crate::notify::event::Outcome;
 use crate::text::escape::shell;
 use crate::text::format;
 
+/// The subject of problems with timers and cron files.
+pub const SCHEDULE: &str = "schedule";
+
 /// Data about other hosts is considered stale after this many seconds.
 const SEEN_FRESH_SECONDS: i64 = 86_400;
 
@@ -67,7 +70,7 @@ impl Health {
         if let Some(asked) = others.map(|job| job.known_at).min()
             && self.time.seconds - asked.seconds > SEEN_FRESH_SECONDS
         {
-            let text = format!("what is known of them is {} old", ago(asked, self.time));
+            let text = format!("their status was last refreshed {} ago", ago(asked, self.time));
             problems.push(Problem::new("other hosts", text, "lifeboat status --refresh".into()));
         }
         problems

@@ -10,12 +10,14 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
 use crate::notify::channel::percent;
 use crate::notify::event::Outcome;
 use crate::store::replicas::status::ReplicaState;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
+use crate::sys::lock::{Lock, acquire_waiting};
 
 const RECORD_MAX_BYTES: u64 = 1 << 20;
 const MESSAGE_MAX_CHARS: usize = 4000;
@@ -236,6 +238,22 @@ impl Record {
     }
 }
 
+/// Marks a run as in progress. The marker file holds the failure to report if the process dies: the kernel
+/// then releases the lock, but nothing empties the file.
+pub struct Running {
+    path: PathBuf,
+    _lock: Lock,
+}
+
+impl Drop for Running {
+    fn drop(&mut self) {
+        if !std::thread::panicking() {
+            // If this fails, the run is reported as killed, which errs on the safe side.
+            let _ = fs::write(&self.path, "");
+        }
+    }
+}
+
 #[derive(Clone, Debug)]
 pub struct Records {
     dir: PathBuf,
@@ -249,6 +267,40 @@ impl Records {
 
     fn path(&self, kind: &str, name: &str) -> PathBuf {
         self.dir.join(format!("{}@{}.json", percent(kind), percent(name)))
+    }
+
+    fn marker(&self, kind: &str, name: &str) -> PathBuf {
+        self.path(kind, name).with_extension("running")
+    }
+
+    /// Marks a run as in progress; `None` if the state directory is not writable. The caller must prevent
+    /// concurrent runs.
+    pub fn begin(&self, kind: &str, name: &str, host: String, now: Timestamp) -> Option<Running> {
+        self.expected(kind, name, now).ok()?;
+        if let Some(previous) = self.killed(kind, name) {
+            self.note(kind, name, previous).ok()?;
+        }
+        let path = self.marker(kind, name);
+        let running = Running { _lock: acquire_waiting(&path).ok()?, path };
+        let attempt = Attempt {
+            host,
+            began: now,
+            ended: now,
+            outcome: Outcome::Failed,
+            exit_status: ErrorKind::Failed.exit_status(),
+            message: "the process was killed, or the machine went down".into(),
+            figures: Figures::default(),
+        };
+        fs::write(&running.path, serde_json::to_vec(&attempt).ok()?).ok()?;
+        Some(running)
+    }
+
+    /// The last run, if its process died before recording a result.
+    fn killed(&self, kind: &str, name: &str) -> Option<Attempt> {
+        let path = self.marker(kind, name);
+        let file = fs::File::open(&path).ok()?;
+        file.try_lock_shared().ok()?;
+        serde_json::from_slice(&read_bounded(&path, RECORD_MAX_BYTES).ok()?).ok()
     }
 
     /// Loads one record. A damaged record is treated as missing.
@@ -282,13 +334,16 @@ impl Records {
         atomic_write(&self.path(&record.kind, &record.name), &bytes)
     }
 
-    /// Like [`Records::list`], but clamps future times to `now` and tries to save the correction.
+    /// Like [`Records::list`], but includes killed runs, and permanently clamps future times to `now`.
     pub fn as_of(&self, now: Timestamp) -> Vec<Record> {
         let mut records = self.list();
         for record in &mut records {
             if record.heed_clock(now) {
                 // If saving fails, the next call repeats the correction.
                 let _ = self.save(record);
+            }
+            if let Some(attempt) = self.killed(&record.kind, &record.name) {
+                record.add(attempt);
             }
         }
         records

@@ -18,18 +18,18 @@ pub struct Lapse<'a> {
 }
 
 impl Lapse<'_> {
-    /// The subject: `web1: no good backup of home since Tuesday 02:17 (31 h; at most 26 h are allowed)`.
+    /// The subject: `web1: no successful backup of home since Tuesday 02:17 (31 h; the limit is 26 h)`.
     pub fn title(&self, now: Timestamp) -> String {
         let Lapse { host, name, noun, last, limit } = self;
         let allowed = limit.map(|limit| {
             let limit = span(i64::try_from(limit.as_secs()).unwrap_or(i64::MAX));
-            format!("at most {limit} are allowed")
+            format!("the limit is {limit}")
         });
         let since = last.map(|last| format!(" since {}", weekday(last, now)));
         let age = last.map(|last| span(now.seconds.saturating_sub(last.seconds)));
         let facts: Vec<String> = age.into_iter().chain(allowed).collect();
         let facts = if facts.is_empty() { String::new() } else { format!(" ({})", facts.join("; ")) };
-        format!("{host}: no good {noun} of {name}{}{facts}", since.unwrap_or_else(|| " yet".into()))
+        format!("{host}: no successful {noun} of {name}{}{facts}", since.unwrap_or_else(|| " yet".into()))
     }
 }
 
@@ -66,9 +66,9 @@ mod tests {
         let day = weekday(last, now);
         assert_eq!(
             title,
-            format!("web1: no good backup of home since {day} (31 h; at most 26 h are allowed)")
+            format!("web1: no successful backup of home since {day} (31 h; the limit is 26 h)")
         );
         lapse.last = None;
-        assert_eq!(lapse.title(now), "web1: no good backup of home yet (at most 26 h are allowed)");
+        assert_eq!(lapse.title(now), "web1: no successful backup of home yet (the limit is 26 h)");
     }
 }

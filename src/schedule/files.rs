@@ -144,8 +144,22 @@ impl Task {
 /// The configuration path set in a generated service or cron file.
 pub fn configuration_of(text: &str) -> Option<PathBuf> {
     let value = |start: &str| text.lines().find_map(|line| line.strip_prefix(start)?.strip_suffix('"'));
-    let unquoted = |word: &str| word.replace("%%", "%").replace("\\\"", "\"").replace("\\\\", "\\").into();
     value("Environment=\"LIFEBOAT_CONFIG=").map(unquoted).or(value("LIFEBOAT_CONFIG=\"").map(PathBuf::from))
+}
+
+/// The program that a generated service or cron file starts.
+pub fn program_of(text: &str) -> Option<PathBuf> {
+    let (command, _) = text.lines().find_map(|line| line.rsplit_once(" schedule run "))?;
+    if let Some(command) = command.strip_suffix('"') {
+        let word = command.strip_prefix("ExecStart=\"").or_else(|| Some(command.split_once(" sh \"")?.1))?;
+        return Some(unquoted(&word.replace("$$", "$")));
+    }
+    let (_, word) = command.strip_suffix('\'')?.split_once("ionice -c 3 '")?;
+    Some(word.replace("'\\''", "'").replace("\\%", "%").into())
+}
+
+fn unquoted(word: &str) -> PathBuf {
+    word.replace("%%", "%").replace("\\\"", "\"").replace("\\\\", "\\").into()
 }
 
 /// The program part of a systemd command. Uses `sh` if the path has characters that systemd refuses.

@@ -283,7 +283,7 @@ fn a_server_that_cannot_be_reached_and_a_metered_network_put_a_run_off_until_it_
     Records::open(&world.path("state")).expected("backup", "home", long_ago).unwrap();
     let late = run();
     assert!(late.status == Some(1) && late.stderr.contains("not been backed up for 27 h"), "{late:?}");
-    assert!(hook.subjects()[0].contains("no good backup of home"), "{:?}", hook.seen());
+    assert!(hook.subjects()[0].contains("no successful backup of home"), "{:?}", hook.seen());
     assert_eq!(self::run(&world, &["schedule", "run", "watch"]).status, Some(0), "it is never put off");
 }
 
@@ -500,4 +500,95 @@ fn each_ci_system_accepts_its_pipeline_whose_steps_restore_and_end_as_the_drill_
         let damaged = shell(words, &step, fingerprint);
         assert!(damaged.status == Some(4) && results().contains("<failure"), "{words:?}: {damaged:?}");
     }
+}
+
+/// Runs a command line, which must end with `status`; returns all that it printed.
+fn said(world: &World, line: &str, status: i32) -> String {
+    let run = run(world, &line.split(' ').collect::<Vec<_>>());
+    assert_eq!(run.status, Some(status), "{line}: {run:?}");
+    run.stdout + &run.stderr
+}
+
+#[test]
+fn retention_covers_other_hosts_only_if_the_configuration_names_them() {
+    let world = scheduled();
+    for line in ["backup home", "backup home --host other"].repeat(3) {
+        said(&world, line, 0);
+    }
+    for (hosts, left) in [("", 3), ("retention_hosts = '*'", 1)] {
+        let text = CONFIGURATION.replace("keep_daily = 7 }", &format!("keep_last = 1 }}\n{hosts}"));
+        fs::write(world.path("lifeboat.toml"), text).unwrap();
+        said(&world, "schedule run forget-main", 0);
+        assert_eq!(world.json(&["snapshots", "--json"])["snapshots"].as_array().unwrap().len(), 1 + left);
+    }
+}
+
+#[test]
+fn an_invalid_configuration_raises_an_alarm_that_ends_when_it_is_fixed() {
+    let (world, hook) = (scheduled(), Hook::start());
+    let (file, text) = (world.path("lifeboat.toml"), telling(&world, &hook));
+    fs::write(&file, &text).unwrap();
+    install(&world);
+    fs::write(&file, text.replace("sources", "sourcs")).unwrap();
+    said(&world, "schedule run backup-home", 2);
+    assert!(format!("{:?}", hook.seen()).contains("lifeboat config check"));
+    fs::write(&file, text).unwrap();
+    said(&world, "schedule run backup-home", 0);
+    assert_eq!(hook.seen().len(), 2, "{:?}", hook.seen());
+    fs::remove_dir_all(world.path("source")).unwrap();
+    fs::create_dir(world.path("source")).unwrap();
+    said(&world, "backup home", 3);
+    assert!(format!("{:?}", hook.seen()).contains("source: it is empty"));
+}
+
+#[test]
+fn a_killed_backup_is_reported_and_a_running_one_is_not() {
+    let world = scheduled();
+    let backup = |hook: &str| {
+        let text = CONFIGURATION.replace("schedule =", &format!("hooks.before = ['{hook}']\n#"));
+        fs::write(world.path("lifeboat.toml"), text.split("[objectives]").next().unwrap()).unwrap();
+        run(&world, &["backup", "home"]).status
+    };
+    assert_eq!(backup(&format!("{} monitor nagios", env!("CARGO_BIN_EXE_lifeboat"))), Some(0));
+    assert_eq!(backup("kill -9 $PPID"), None);
+    assert!(said(&world, "monitor nagios", 1).contains("was killed"));
+    assert_eq!(backup("true"), Some(0));
+    said(&world, "monitor nagios", 0);
+}
+
+#[test]
+fn monitors_report_a_moved_program_and_a_disabled_timer() {
+    if !can_confine() {
+        return;
+    }
+    let world = scheduled();
+    script(&world.path("bin/systemctl"), "test ! -e \"$HOME/no-$2\"");
+    let script = "export LIFEBOAT_CONFIG=$HOME/lifeboat.toml; printf cron > /proc/$$/comm
+        inactive() { $0 monitor prometheus | grep \"^lifeboat_schedule_inactive $1\"; }
+        inactive 0; mkdir -p /run/systemd/system; cp $0 moved
+        for with in cron systemd; do for name in plain \"it's 5%\"; do
+            mv moved \"$name\"; \"./$name\" schedule install --with $with
+            $0 status | grep outdated; inactive 0
+            mv \"$name\" moved; inactive 1
+        done; done
+        $0 schedule install; $0 watch --once; touch no-is-enabled
+        $0 monitor nagios home | grep 'will not start'
+        if $0 watch --once; then exit 1; fi
+        touch no-show; inactive 0";
+    let run = without_scheduler(&world.sandbox, script);
+    assert_eq!(run.status, Some(0), "{run:?}");
+}
+
+#[test]
+fn a_drill_says_how_to_leave_out_a_replaced_machine() {
+    let world = scheduled();
+    fs::create_dir_all(world.path("state")).unwrap();
+    fs::write(world.path("state/machine"), "the old machine").unwrap();
+    let earlier = lifeboat::text::format::rfc3339(SystemClock.now().minus(Duration::from_secs(3 * 86_400)));
+    said(&world, &format!("backup home --time {earlier}"), 0);
+    fs::write(world.path("state/machine"), "the new machine").unwrap();
+    said(&world, "backup home", 0);
+    let text = said(&world, "drill --rpo 26h", 5);
+    let name = text.split_once("newer one: lifeboat drill ").unwrap().1.trim().trim_matches('\'');
+    said(&world, &format!("drill --rpo 26h {name}"), 0);
 }

@@ -6,6 +6,7 @@ use crate::notify::Hook;
 use crate::plan_runs::{can_confine, has_script, on_a_terminal};
 use crate::program::{Run, Sandbox};
 use crate::schedule::without_scheduler;
+use crate::seaweed::{OWNER, WRITER, weed};
 use crate::trees::tree;
 use crate::world::{files_below, make_sample};
 
@@ -251,4 +252,56 @@ fn a_mail_address_gives_a_valid_configuration_whose_server_is_tried() {
     for _ in 0..2 {
         assert!(said(&machine, &line, 1).contains("cannot send a test message"));
     }
+}
+
+#[test]
+fn a_replacement_machine_needs_its_data_and_its_webhook() {
+    let (machine, hook) = (machine(), Hook::start());
+    let tell = format!("--tell {} --yes", hook.url());
+    let line = format!("setup data --repo repo --schedule never --kit kit.tar --key-inside {tell}");
+    assert!(said(&machine, &line, 0).contains("on the same disk"));
+    [".config", ".local"].iter().for_each(|dir| fs::remove_dir_all(machine.path(dir)).unwrap());
+    fs::rename(machine.path("data"), machine.path("lost")).unwrap();
+    fs::create_dir(machine.path("data")).unwrap();
+    tar::Archive::new(fs::File::open(machine.path("kit.tar")).unwrap()).unpack(machine.path("")).unwrap();
+    assert!(said(&machine, "kit open", 0).contains("setup --tell URL"));
+    for _ in 0..2 {
+        assert!(said(&machine, "setup --yes --no-kit", 1).contains("lifeboat rescue"));
+    }
+    assert_eq!(files_below(&machine.path("repo/snapshots")).len(), 1);
+    fs::rename(machine.path("lost"), machine.path("data")).unwrap();
+    assert!(said(&machine, "setup --yes --no-kit", 1).contains("setup --tell URL"));
+    assert!(machine.run(&["status"]).stdout.contains("setup --tell URL"));
+    said(&machine, &format!("setup --no-kit {tell}"), 0);
+}
+
+#[test]
+fn a_kit_test_names_new_jobs_and_a_renewal_keeps_the_shares() {
+    let machine = machine();
+    said(&machine, "setup data --repo repo --schedule never --kit kit.tar --key-inside --yes", 0);
+    let file = machine.path(".config/lifeboat/lifeboat.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap() + "[job.new]\nsources = '/srv'\n").unwrap();
+    assert!(said(&machine, "kit test", 3).contains("lifeboat backup new"));
+    said(&machine, "kit create --output kit.tar --shares 2/3", 0);
+    assert!(said(&machine, "kit create --output kit.tar --print", 2).contains("copy of the shares"));
+}
+
+#[test]
+fn the_schedule_and_the_kit_get_the_s3_settings_of_the_shell() {
+    let Some(weed) = weed().filter(|_| can_confine()) else { return };
+    let (url, endpoint) = (weed.url(), weed.endpoint());
+    let url = url.split('?').next().unwrap();
+    let [owner, other] =
+        [OWNER, WRITER].map(|(id, key)| format!("AWS_ACCESS_KEY_ID={id} AWS_SECRET_ACCESS_KEY={key}"));
+    let script = format!(
+        "printf cron > /proc/$$/comm
+        setup() {{ AWS_ENDPOINT_URL={endpoint} AWS_REGION=x {owner} \
+            $0 setup data --repo {url} --new-passphrase-file kit.pass --yes; }}
+        setup; setup; $0 schedule run backup-files; $0 kit test --passphrase-file kit.pass
+        test $(stat -c %a .aws/credentials) = 600
+        $0 kit create; {other} $0 kit create 2>&1 | grep 'current S3 access key'
+        sed -i s/owner/wrong/ .aws/credentials; setup 2>&1 | grep 'scheduled runs cannot open'"
+    );
+    let run = without_scheduler(&machine(), &script);
+    assert_eq!(run.status, Some(0), "{run:?}");
 }

@@ -259,7 +259,7 @@ fn a_file_that_is_mounted_from_another_disk_is_taken_with_one_file_system() {
 }
 
 #[test]
-fn a_source_that_is_suddenly_empty_is_told_of_once_and_spares_what_comes_back() {
+fn a_source_that_is_suddenly_empty_is_reported_every_time_and_spares_what_comes_back() {
     let world = World::new();
     fs::create_dir(world.path("disk")).unwrap();
     fs::write(world.path("disk/thesis"), "precious").unwrap();
@@ -273,7 +273,7 @@ fn a_source_that_is_suddenly_empty_is_told_of_once_and_spares_what_comes_back() 
     let run = world.run(&["restore", &source, "--in-place", "--delete"]);
     assert!(world.path("disk/thesis").exists(), "{run:?}");
     fs::remove_file(world.path("disk/thesis")).unwrap();
-    assert_eq!(world.run(&["backup", "disk"]).status, Some(0), "it is known to be empty");
+    assert_eq!(world.run(&["backup", "disk"]).status, Some(3), "it is still empty");
     fs::write(world.path("disk/thesis"), "precious").unwrap();
     let run = world.run(&["restore", &source, "--in-place", "--delete"]);
     assert!(world.path("disk/thesis").exists(), "later snapshots spare it as well: {run:?}");
@@ -332,4 +332,17 @@ fn a_source_without_contents_of_its_own_is_said_to_be_one() {
     assert!(run.status == Some(0) && run.stderr.contains("is a socket"), "{run:?}");
     let run = world.run(&["backup", "/dev/null"]);
     assert!(run.status == Some(0) && run.stderr.contains("is a device"), "{run:?}");
+}
+
+#[test]
+fn a_missing_source_that_returns_empty_is_reported_until_that_is_accepted() {
+    let world = World::new();
+    ["home", "disk"].iter().for_each(|name| fs::create_dir(world.path(name)).unwrap());
+    fs::write(world.path("disk/thesis"), "precious").unwrap();
+    let backup = |more: &[&str]| world.run(&[&["backup", "home", "disk"], more].concat()).status.unwrap();
+    assert_eq!(backup(&[]), 0);
+    fs::remove_dir_all(world.path("disk")).unwrap();
+    assert_eq!(backup(&[]), 3);
+    fs::create_dir(world.path("disk")).unwrap();
+    assert_eq!([backup(&[]), backup(&[]), backup(&["--force"]), backup(&[])], [3, 3, 0, 0]);
 }

@@ -15,7 +15,7 @@ use crate::backup::run::{self, Context as BackupContext};
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Event;
 use crate::base::role::Role;
-use crate::base::time::Timestamp;
+use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::commands::backup::report::{dry_run, tell};
 use crate::cli::commands::backup::task::{Task, chosen, system_contributor, task};
 use crate::cli::context::Context;
@@ -27,7 +27,7 @@ use crate::cli::settings::model::{Job, JobSettings};
 use crate::cli::values::{parse_host, parse_size, parse_tag, parse_time};
 use crate::cli::{databases, locks, opening, replicas};
 use crate::health::change::suspicion;
-use crate::health::record::Figures;
+use crate::health::record::{Figures, Records};
 use crate::notify::event::{Outcome as How, Severity};
 use crate::repo::attachment::Contributor;
 use crate::repo::open::Repository;
@@ -37,6 +37,9 @@ use crate::sys::lock::{Lock, LockError, holder};
 
 /// How long an interrupted backup may take to finish its uploads.
 const UPLOAD_GRACE: Duration = Duration::from_secs(15);
+
+/// Maximum number of warnings quoted in the alarm for an incomplete backup.
+const WARNINGS_QUOTED: usize = 10;
 
 /// Maximum number of restarts after a prune has invalidated the backup.
 const RESTARTS_MAX: usize = 5;
@@ -59,9 +62,9 @@ const RESTARTS_MAX: usize = 5;
 /// Every given path is backed up, even if it is left out of another: `backup -x / /home` includes both disks.
 /// If a path is a symbolic link, only the link is saved, with a warning if it leads to a directory; add a
 /// slash (`/data/`) to back up that directory. Of a disk, a pipe or a socket only the name is saved, with a
-/// warning: use --stdin for its contents. A path that is empty and was not at the previous backup is reported
-/// once, with exit status 3. A disk that is no longer mounted is reported every time, until it is back or
-/// --force is given. The repository itself is never backed up.
+/// warning: use --stdin for its contents. A path that has become empty, or a disk that is no longer mounted,
+/// is reported with exit status 3 every time, until the data is back or --force is given. The repository
+/// itself is never backed up.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat backup /etc /home --repo /backup/repo": "Back up two directories.",
@@ -199,7 +202,7 @@ pub struct ReadingArgs {
     ///
     /// This finds changes that left no trace in a file's metadata. It does not verify the repository:
     /// `lifeboat check --read-data` does, and the next backup stores again any data that it finds damaged.
-    /// It also stops the warnings about disks that are no longer mounted.
+    /// It also stops the warnings about emptied sources and disks that are no longer mounted.
     #[arg(long)]
     pub force: bool,
 
@@ -291,11 +294,15 @@ fn run_one(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResul
         lock => lock.map_err(|failure| job.map_or(failure.clone(), |job| hooks::failed(job, failure)))?,
     };
     let mut activity = activity(context, job);
+    let _running = job.and_then(|(name, _)| {
+        let records = Records::open(&context.state_dir().ok()?);
+        records.begin("backup", name, notifying::host(context), SystemClock.now())
+    });
     if let Some(activity) = &activity {
         notifying::begun(context, activity);
     }
-    let mut figures = Figures::default();
-    let mut work = || back_up(args, context, job, &mut figures);
+    let (mut figures, mut found) = (Figures::default(), String::new());
+    let mut work = || back_up(args, context, job, &mut figures, &mut found);
     let result = match job {
         Some(job) => hooks::around(context, job, work),
         None => {
@@ -306,7 +313,7 @@ fn run_one(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResul
         }
     };
     if let Some(activity) = &mut activity {
-        activity.figures = figures;
+        (activity.figures, activity.found) = (figures, found);
         tell_suspicion(context, activity);
         notifying::ended(context, activity, &result);
     }
@@ -371,6 +378,7 @@ fn back_up(
     context: &Context,
     job: Option<Job<'_>>,
     figures: &mut Figures,
+    found: &mut String,
 ) -> Result<Done, Failure> {
     let task = task(args, context, job)?;
     let resolved = resolve(args, context, &task)?;
@@ -384,6 +392,9 @@ fn back_up(
     progress.finish();
     let state = replicas::finish(&client, interrupt);
     *figures = report::figures(&report, state.as_ref());
+    if report.faults > 0 {
+        *found = report.warnings[..report.warnings.len().min(WARNINGS_QUOTED)].join("\n");
+    }
     replicas::warn(context, &client, state.as_ref());
     let is_locked = locks::after_backup(context, job, &client, &report)?;
     tell(context, &task, &report, state.as_ref())?;

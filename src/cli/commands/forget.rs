@@ -28,9 +28,10 @@ use crate::text::table::{Shrink, Table};
 
 /// Forget snapshots by a policy, or by name
 ///
-/// Applies the retention policy of jobs, or the one given, to the snapshots of each job on each host;
-/// snapshots without a job are grouped by host and sources. Each line says why a snapshot stays, or which
-/// newer one is kept instead.
+/// Applies a retention policy separately to the snapshots of each job on each host; snapshots without a job
+/// are grouped by host and sources. A job's configured policy covers only this machine, unless --host or the
+/// job's `retention_hosts` names others. A policy given here covers all hosts. Each line says why a snapshot
+/// stays, or which newer one is kept instead.
 ///
 /// Forgotten snapshots are hidden at once. `lifeboat prune` frees their space; until then, `lifeboat
 /// undelete` brings them back. For safety, a policy forgets nothing if it would keep nothing, or if the job
@@ -113,7 +114,7 @@ fn forget(args: &Args, context: &Context) -> Result<Repository, Failure> {
     let now = SystemClock.now();
     let visibility = Visibility::read(client, keyring)?;
     let protected: HashSet<_> = visibility.decisions.protected(now).into_keys().collect();
-    let groups: Vec<GroupPlan> = plan(args, &wanted, &repository, &protected, now)?;
+    let groups: Vec<GroupPlan> = plan(args, &wanted, &repository, &protected, now, context)?;
     let forgotten: Vec<_> = groups.iter().flat_map(GroupPlan::forgotten).collect();
     if args.acts() && !forgotten.is_empty() {
         let new = New { deed: Deed::Forget, snapshots: forgotten.clone(), until: None, undoes: Vec::new() };

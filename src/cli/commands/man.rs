@@ -19,7 +19,7 @@ pub const RESTORE_SCRIPT: &str = include_str!("../../../fixtures/restore.py");
 /// Prints a manual page or a guide as text, or writes all pages to a directory. It needs no other program:
 /// in a disaster there may be neither `man` nor the internet.
 ///
-/// Guides: disaster, kit, rebuild, databases, runbooks, plans, drills, replicas, object-lock, cold-storage,
+/// Guides: disaster, kits, rebuild, databases, runbooks, plans, drills, replicas, object-lock, cold-storage,
 /// keys, retention, copies, checks, notifications, monitoring, scheduling, json.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {

@@ -7,10 +7,11 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::base::error_kind::ErrorKind;
+use crate::cli::commands::status;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::notifying;
 use crate::cli::values::{parse_duration, parse_host};
-use crate::cli::{health, notifying};
 use crate::health::monitor::nagios::{Limits, State, check, line};
 use crate::health::monitor::{dashboard, prometheus, serve, zabbix};
 use crate::notify::channel::percent;
@@ -31,7 +32,7 @@ pub enum Command {
         "lifeboat monitor prometheus --push http://pushgateway:9091":
             "Where Prometheus cannot reach this machine.",
         "lifeboat monitor prometheus --rules > /etc/prometheus/lifeboat.yml":
-            "Twelve alerts, from BackupOverdue to LockExpiring.",
+            "The alerts, from BackupOverdue to LockExpiring.",
     })]
     Prometheus(PrometheusArgs),
     /// One line for Nagios, Icinga, Naemon or Checkmk
@@ -123,7 +124,7 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
 }
 
 fn prometheus(args: &PrometheusArgs, context: &Context) -> CommandResult {
-    let make = || health::picture(context, false).map(|health| prometheus::metrics(&health));
+    let make = || status::picture(context).map(|health| prometheus::metrics(&health));
     if args.rules {
         context.output.text(prometheus::RULES)?;
     } else if args.dashboard {
@@ -163,7 +164,7 @@ fn push(url: &str, text: String, context: &Context) -> Result<(), Failure> {
 }
 
 fn nagios(args: &NagiosArgs, context: &Context) -> CommandResult {
-    let checked = health::picture(context, false).and_then(|mut health| {
+    let checked = status::picture(context).and_then(|mut health| {
         if let Some(job) = &args.job {
             health.only(job);
             if health.jobs.is_empty() {
@@ -173,8 +174,11 @@ fn nagios(args: &NagiosArgs, context: &Context) -> CommandResult {
         Ok(check(&health, Limits { warning: args.warning, critical: args.critical }))
     });
     // Report an error as UNKNOWN: it says nothing about the backups.
-    let (state, text) =
+    let (state, mut text) =
         checked.unwrap_or_else(|failure| (State::Unknown, line(State::Unknown, failure.message())));
+    if state == State::Unknown && !context.environment.is_root {
+        text.push_str("; run this check as the user that runs the backups, for example with `sudo -H`");
+    }
     context.output.text(&format!("{text}\n"))?;
     // These kinds are chosen only for their exit statuses, 1 to 3, which Nagios interprets its own way.
     Ok(match state {
@@ -191,7 +195,7 @@ fn zabbix(args: &ZabbixArgs, context: &Context) -> CommandResult {
     } else if args.user_parameter {
         context.output.text(zabbix::USER_PARAMETER)?;
     } else if let Some(server) = &args.server {
-        let health = health::picture(context, false)?;
+        let health = status::picture(context)?;
         // These types can always be serialised.
         let document = serde_json::to_string(&health).unwrap_or_default();
         let host = args.host.as_ref().unwrap_or(&health.host);

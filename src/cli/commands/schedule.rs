@@ -1,6 +1,7 @@
 //! `lifeboat schedule`: runs backups, and the maintenance of repositories, automatically.
 
 mod install;
+mod last_valid;
 mod needs;
 mod tasks;
 
@@ -19,7 +20,7 @@ use crate::cli::notifying::{self, Activity};
 use crate::cli::settings;
 use crate::cli::settings::model::JobSettings;
 use crate::health::picture::span;
-use crate::health::problems::Problem;
+use crate::health::problems::{Problem, SCHEDULE};
 use crate::health::record::Records;
 use crate::notify::alarm::advice;
 use crate::notify::event::Outcome as How;
@@ -32,6 +33,8 @@ use crate::store::key::Key;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
 use crate::text::table::{Shrink, Table};
+
+const INACTIVE: &str = "will not start (the timer or cron is stopped, or the program has moved)";
 
 /// Commands for scheduled runs.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -186,13 +189,53 @@ pub fn is_installed(context: &Context) -> Result<bool, Failure> {
     Ok(tasks.iter().all(is_there) && place.orphans(&tasks, context).is_empty())
 }
 
-/// The problem that `status` shows for tasks that will not start.
-pub fn problem(context: &Context) -> Option<Problem> {
-    let (place, tasks) = (Place::new(&PlaceArgs::default(), context).ok()?, tasks(context).ok()?);
-    let idle = tasks.iter().filter(|task| matches!(place.state(task, context), Ok("no" | "inactive")));
-    let names: Vec<&str> = idle.map(|task| task.name.as_str()).collect();
-    let text = format!("not installed, or not active: {}", names.join(", "));
-    (!names.is_empty()).then(|| Problem::new("schedule", text, "lifeboat schedule install".into()))
+/// The problem that `status` shows for missing and outdated tasks. Monitors leave this out, because the
+/// result depends on the caller's user and environment.
+pub fn uninstalled(context: &Context) -> Option<Problem> {
+    let (place, mut tasks) = (Place::new(&PlaceArgs::default(), context).ok()?, tasks(context).ok()?);
+    tasks.retain(|task| matches!(place.state(task, context), Ok("no" | "outdated")));
+    problem("not installed, or outdated", &tasks)
+}
+
+/// The problem for tasks that are installed but will not start.
+pub fn inactive(context: &Context) -> Option<Problem> {
+    problem(INACTIVE, &inactive_and_active(context)?.0)
+}
+
+/// Raises an alarm for each installed task that will not start, and resolves the alarms of the other tasks.
+pub fn watch(context: &Context) -> Option<Problem> {
+    let (inactive, active) = inactive_and_active(context)?;
+    let text = advice(&format!("The task {INACTIVE}."), "lifeboat schedule install");
+    inactive.iter().for_each(|task| notifying::tell(context, &activity(task), How::Failed, &text));
+    active.iter().for_each(|task| notifying::resolve(context, &activity(task), None));
+    problem(INACTIVE, &inactive)
+}
+
+/// Splits the installed tasks by whether they will start; `None` if the scheduler cannot be queried.
+fn inactive_and_active(context: &Context) -> Option<(Vec<Task>, Vec<Task>)> {
+    let tasks = tasks(context).ok().filter(|tasks| !tasks.is_empty())?;
+    let place = Place::new(&PlaceArgs::default(), context).ok().filter(Place::is_reachable)?;
+    let (mut inactive, mut active) = (Vec::new(), Vec::new());
+    for task in tasks {
+        match place.state(&task, context).ok()? {
+            "no" => {}
+            "inactive" => inactive.push(task),
+            _ => active.push(task),
+        }
+    }
+    Some((inactive, active))
+}
+
+fn problem(what: &str, tasks: &[Task]) -> Option<Problem> {
+    let names: Vec<&str> = tasks.iter().map(|task| task.name.as_str()).collect();
+    let text = format!("{what}: {}", names.join(", "));
+    (!names.is_empty()).then(|| Problem::new(SCHEDULE, text, "lifeboat schedule install".into()))
+}
+
+/// The activity for alarms about a task that cannot start.
+fn activity(task: &Task) -> Activity {
+    let (job, repository) = (task.job().cloned(), Some(task.repository.clone()));
+    Activity { job, repository, ..Activity::begin("schedule", &task.name) }
 }
 
 /// Runs one scheduled task: checks whether it should run now, and replaces this process with its command.
@@ -207,8 +250,15 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
         if context.has_settings() {
             let text = advice(failure.message(), "lifeboat schedule install");
             notifying::tell(context, &Activity::begin("schedule", name), How::Failed, &text);
+        } else if last_valid::load(context).is_some() {
+            let task = tasks(context).unwrap_or_default().into_iter().find(|task| task.name == name);
+            let activity = task.as_ref().map_or_else(|| Activity::begin("schedule", name), activity);
+            let text = advice(failure.message(), "lifeboat config check");
+            notifying::tell(context, &activity, How::Failed, &text);
         }
     })?;
+    last_valid::save(context);
+    notifying::resolve(context, &activity(&task), None);
     let named = JobSettings { repository: Some(task.repository.clone()), ..JobSettings::default() };
     let choice = context.repository(Some(&named))?;
     if name != WATCH

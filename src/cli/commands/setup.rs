@@ -5,9 +5,11 @@
 //! After a failure nothing has to be undone: the next run continues with the steps that are still missing.
 
 mod answers;
+mod bucket;
 mod compare;
 mod key;
 mod kit;
+mod replacement;
 mod steps;
 
 use std::ffi::OsString;
@@ -26,8 +28,8 @@ use crate::cli::commands::setup::steps::{Step, Work, missing};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::global::GlobalArgs;
-use crate::cli::opening;
 use crate::cli::secrets::{OtherKeys, ask_new};
+use crate::cli::{health, opening};
 use crate::repo::session::Session;
 use crate::sys::clock::SystemClock;
 use crate::text::escape;
@@ -40,6 +42,7 @@ use crate::text::escape;
 ///
 /// On a machine that was recovered, it replaces the lost key and resumes the backups. It asks for a
 /// passphrase of the repository then, unless the kit is still unpacked or an option gives a key.
+/// It refuses to back up while the data has not been restored.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat setup": "Ask what to back up, where to, and who is notified; then do the rest.",
@@ -94,10 +97,12 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let mut is_whole = true;
     if steps.is_empty() {
         expect_writable(&configured())?;
+        expect_unattended(args, &configured())?;
         context.output.note(&format!("nothing is missing, nothing was changed: {}", escape::path(&path)));
     } else if is_agreed(args, answers.as_ref(), &steps, context)? {
         let passphrase = kit_passphrase(args, &steps)?;
         is_whole = work_through(&steps, passphrase.as_ref(), &configured)?;
+        expect_unattended(args, &configured())?;
         let option = format!(" --config {}", escape::shell(&path.to_string_lossy()));
         let option = if context.global.config.is_some() { option.as_str() } else { "" };
         let how = if is_whole { "set up" } else { "set up, except for what is reported above" };
@@ -113,6 +118,17 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         context.output.document(&object! { schema: "lifeboat.setup/1", configuration: &path, done })?;
     }
     Ok(if is_whole { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
+}
+
+/// Fails if an unattended run would lack the secret of a channel, or access to a bucket.
+fn expect_unattended(args: &Args, context: &Context) -> Result<(), Failure> {
+    expect_secrets(context)?;
+    if args.schedule.as_deref() == Some(NEVER) { Ok(()) } else { bucket::expect_access(context) }
+}
+
+fn expect_secrets(context: &Context) -> Result<(), Failure> {
+    let Some(lost) = health::lost_secrets(context.settings()?).pop() else { return Ok(()) };
+    Err(Failure::new(ErrorKind::Failed, lost.text).hint(format!("enter the secret again: {}", lost.command)))
 }
 
 /// Fails unless backups can be added to the repositories of the jobs, with the configured keys.
@@ -154,6 +170,12 @@ fn is_agreed(
     text.push_str("To do:\n");
     steps.iter().for_each(|step| text.push_str(&format!("  - {}\n", escape::text(&step.what))));
     context.output.note(text.trim_end());
+    if let Some(source) = answers.and_then(Answers::source_beside_repository) {
+        context.output.warning(&format!(
+            "the repository is on the same disk as {}: if that disk fails, the backups are lost too",
+            escape::path(source)
+        ));
+    }
     if args.yes {
         return Ok(true);
     }

@@ -3,8 +3,9 @@
 use crate::base::error_kind::ErrorKind;
 use crate::cli::commands::schedule;
 use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
+use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::health;
+use crate::health::picture::Health;
 use crate::health::{page, screen};
 
 /// Show whether everything is backed up, checked and drilled as it should be
@@ -32,10 +33,17 @@ pub struct Args {
     pub html: bool,
 }
 
+/// The health that `status` and the monitors report, including installed tasks that will not start.
+pub fn picture(context: &Context) -> Result<Health, Failure> {
+    let mut health = health::picture(context, false)?;
+    health.problems.extend(schedule::inactive(context));
+    Ok(health)
+}
+
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let silent = if args.refresh { health::refresh(context)? } else { None };
-    let mut health = health::picture(context, false)?;
-    health.problems.extend(schedule::problem(context));
+    let mut health = picture(context)?;
+    health.problems.extend(schedule::uninstalled(context));
     let output = &context.output;
     if output.json {
         output.document(&health)?;

@@ -7,6 +7,7 @@ use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Clock as _;
+use crate::cli::commands::schedule;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::health;
@@ -27,7 +28,7 @@ use crate::text::escape;
 /// Compares this machine's records with [objectives], as `lifeboat status` does: backups, checks and drills
 /// that are overdue, recoveries that took too long, replicas and locks that are missing. Sends one
 /// notification when an objective is missed, and another when it is met again. Also delivers messages
-/// waiting in the outbox, and continues escalations.
+/// waiting in the outbox, continues escalations, and reports installed tasks that will not start.
 ///
 /// With --once, the exit status is 5 if there is an alarm.
 #[derive(Clone, Debug, clap::Args)]
@@ -57,9 +58,11 @@ pub struct Args {
 #[derive(Serialize)]
 struct Document {
     schema: &'static str,
-    /// Number of objectives in an alarm state.
+    /// Number of objectives in an alarm state, plus one for an inactive schedule.
     alarms: usize,
     goals: Vec<Goal>,
+    #[serde(skip)]
+    schedule: Option<Problem>,
     delivered: usize,
     pending: usize,
 }
@@ -128,12 +131,14 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
             notifier.raise(goal.event(now), &rules.iter().collect::<Vec<_>>())?;
         }
     }
+    let schedule = schedule::watch(context);
     let budget = notifications.directory.wait.max(Duration::from_secs(30));
     let done = notifier.run(budget)?;
     notifying::warn(context, &done);
     Ok(Document {
         schema: "lifeboat.watch/1",
-        alarms: goals.iter().filter(|goal| goal.is_alarming(now)).count(),
+        alarms: goals.iter().filter(|goal| goal.is_alarming(now)).count() + usize::from(schedule.is_some()),
+        schedule,
         goals,
         delivered: done.delivered,
         pending: done.pending,
@@ -154,7 +159,7 @@ fn show(context: &Context, document: &Document) -> CommandResult {
     }
     let now = SystemClock.now();
     let missed = document.goals.iter().filter(|goal| goal.is_alarming(now));
-    let problems: Vec<Problem> = missed.map(Problem::from).collect();
+    let problems: Vec<Problem> = missed.map(Problem::from).chain(document.schedule.clone()).collect();
     // Cron mails all output, so nothing is printed if all is well.
     if problems.is_empty() && context.output.width.is_some() {
         context.output.note("All objectives are met.");

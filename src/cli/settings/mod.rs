@@ -26,6 +26,8 @@ fn count(mistakes: &[Mistake]) -> String {
 }
 
 pub const SYSTEM_FILE: &str = "/etc/lifeboat/lifeboat.toml";
+/// The file beside the configuration in which `setup` saves the URL of the webhook.
+pub const HOOK_FILE: &str = "lifeboat.hook";
 const FILE_MAX_BYTES: u64 = 4 << 20;
 
 /// A configuration that cannot be used.
@@ -95,6 +97,17 @@ impl Settings {
         job.repository.as_ref().or(self.defaults.repository.as_ref()).or_else(only).map(String::as_str)
     }
 
+    /// The secret files of channels that are missing on this machine, each with its channel's name.
+    pub fn lost_secrets(&self) -> Vec<(String, PathBuf)> {
+        let mut lost = Vec::new();
+        for (name, mut channel) in self.channel.clone() {
+            let files = channel.secrets().filter_map(|text| text.strip_prefix("file:").map(PathBuf::from));
+            let missing = files.filter(|file| matches!(file.try_exists(), Ok(false)));
+            lost.extend(missing.map(|file| (name.clone(), file)));
+        }
+        lost
+    }
+
     /// Makes every path absolute: `~/` means `home`, and other relative paths start at `base`.
     pub fn resolve_paths(&mut self, base: &Path, home: Option<&Path>) {
         let resolve = |path: &mut PathBuf| *path = absolute(path, base, home);
@@ -143,7 +156,7 @@ fn absolute(path: &Path, base: &Path, home: Option<&Path>) -> PathBuf {
     }
 }
 
-fn read(path: &Path) -> Result<String, SettingsError> {
+pub fn read(path: &Path) -> Result<String, SettingsError> {
     let fail = |source| SettingsError::Read { path: path.to_owned(), source };
     let file = std::fs::File::open(path).map_err(fail)?;
     if file.metadata().map_err(fail)?.mode() & 0o002 != 0 && file.metadata().map_err(fail)?.is_file() {

@@ -27,6 +27,9 @@ const REPOSITORY_NAME: Kind = Kind::Name(&["repository"]);
 const HOST: Kind = Kind::Checked("a host's name in quotes: letters, digits, `.`, `_` and `-`", |text| {
     parse_host(text).map(drop)
 });
+const HOSTS: Kind = Kind::CheckedList("a list of host names, or \"*\"", |text| {
+    if text == "*" { Ok(()) } else { parse_host(text).map(drop) }
+});
 const EXCLUDED: Kind = Kind::CheckedList(PATTERNS, pattern);
 const COMPRESSION: Kind = Kind::Integer(-7, 22);
 const SCHEDULE: Kind = Kind::Checked(calendar::EXPECTED, |text| Calendar::parse(text).map(drop));
@@ -137,6 +140,8 @@ keys! {
         schedule: Option<String> = SCHEDULE,
         /// Which snapshots of this job to keep. Read by `forget`, not by `backup`.
         retention: RetentionSettings,
+        /// Other hosts whose snapshots of this job `retention` also applies to; "*" means all hosts.
+        retention_hosts: Vec<String> = HOSTS,
         /// Notification rules for this job's backups.
         notify: Vec<RuleSettings> = RULES,
         /// Objectives for this job only, such as { rpo = "2h" }; the rest come from [objectives].

@@ -36,8 +36,9 @@ use crate::sys::stat::FileKind;
 use crate::text::format;
 
 /// Start of the reason given for a directory whose disk may be missing.
-const EMPTIED: &str = "it is empty and had";
+const EMPTIED: &str = "it is empty and";
 const UNMOUNTED: &str = "the disk that earlier backups found here is missing";
+const ADVICE: &str = "is it mounted? If the change is intended, back up once with --force";
 
 /// The parts of the pipeline that the assembler works with.
 pub struct Context<'e, 'c> {
@@ -315,17 +316,15 @@ impl<'c> Assembler<'_, '_, 'c> {
                 && decode_entry(old.stored, 1).is_ok_and(|old| old.fault.as_deref() == Some(UNMOUNTED))
         };
         if is_missing {
-            let advice = "is it mounted? If it is gone on purpose, back up once with --force";
-            self.context.notes.lose(path, &format!("{UNMOUNTED}; {advice}"));
+            self.context.notes.lose(path, &format!("{UNMOUNTED}; {ADVICE}"));
             scanned.doubt = Some(UNMOUNTED.into());
         }
         is_missing
     }
 
-    /// Warns about a source that has become empty since the previous backup, usually because its disk is not
-    /// mounted. The warning appears only once, but every snapshot records the fault while the directory stays
-    /// empty. That stops a restore from emptying the disk, and keeps the last snapshot with the files as the
-    /// last complete one.
+    /// Reports a source that has become empty, usually because its disk is not mounted. Every backup repeats
+    /// the report until the data is back or `--force` accepts the change. The fault stops a restore from
+    /// emptying the disk, and keeps the last snapshot with the files as the last complete one.
     fn doubt_emptiness(
         &self,
         scanned: &mut Scanned,
@@ -333,24 +332,22 @@ impl<'c> Assembler<'_, '_, 'c> {
         old: Option<EntryRecord<'_>>,
         is_source: bool,
     ) {
-        if !scanned.is_bare() {
-            return;
-        }
-        let Some(directory) = self.context.catalogue.and_then(|catalogue| catalogue.directory(path)) else {
+        let is_suspect = is_source && scanned.is_bare() && !self.context.options.force;
+        let Some(catalogue) = self.context.catalogue.filter(|_| is_suspect) else { return };
+        let count = catalogue.directory(path).map_or(0, |directory| directory.entry_count);
+        let fault = old.and_then(|old| decode_entry(old.stored, 1).ok()?.fault);
+        let what = if count > 0 {
+            let had = format::counted(count as u64, "entry", "entries");
+            format!("{EMPTIED} had {had} at an earlier backup")
+        } else if let Some(fault) = fault.filter(|fault| fault.starts_with(EMPTIED)) {
+            fault
+        } else if catalogue.description.missing.contains(&show_path(path)) {
+            format!("{EMPTIED} was missing at an earlier backup")
+        } else {
             return;
         };
-        if directory.entry_count == 0 {
-            let fault = old.and_then(|old| decode_entry(old.stored, 1).ok()?.fault);
-            scanned.doubt = fault.filter(|fault| fault.starts_with(EMPTIED));
-            if scanned.doubt.is_some() {
-                self.context.notes.miss(path);
-            }
-        } else if is_source {
-            let had = format::counted(directory.entry_count as u64, "entry", "entries");
-            let what = format!("{EMPTIED} {had} at the previous backup");
-            self.context.notes.lose(path, &format!("{what}; is it mounted?"));
-            scanned.doubt = Some(what);
-        }
+        self.context.notes.lose(path, &format!("{what}; {ADVICE}"));
+        scanned.doubt = Some(what);
     }
 
     /// Keeps a directory that cannot be read as an entry without contents.

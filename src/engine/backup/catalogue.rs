@@ -55,6 +55,9 @@ pub struct Description {
     /// Packs already known to be missing or damaged, so no line relies on them.
     #[serde(default)]
     pub gone: Vec<PackName>,
+    /// Display paths of the sources and disks that the backup reported as missing.
+    #[serde(default)]
+    pub missing: Vec<String>,
 }
 
 /// The metadata used to detect whether an entry has changed.

@@ -60,14 +60,9 @@ impl<'a> Notes<'a> {
         self.warn(&format!("{}: {what}", show_path(path)));
     }
 
-    /// Records that a whole source or mounted disk is not in the snapshot, without a warning.
-    pub fn miss(&self, path: &[u8]) {
-        self.state().missing.push(show_path(path));
-    }
-
     /// Records a fault for a missing source or mounted disk, so that restores can report it.
     pub fn lose(&self, path: &[u8], what: &str) {
-        self.miss(path);
+        self.state().missing.push(show_path(path));
         self.fault(path, what);
     }
 

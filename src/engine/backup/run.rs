@@ -136,13 +136,13 @@ fn finish(
             groups: names.groups,
             options: options.fingerprint(),
             gone: gone.to_vec(),
+            missing: state.missing,
         };
         if let Err(error) = catalogue.finish(&description) {
             let why = format!("cannot keep the catalogue of files in {}: {error}", state_dir.display());
             repository.listener().unusable(Local::State, &why);
         }
     }
-    let state = notes.summary();
     Ok(BackupReport {
         schema: "lifeboat.backup/1",
         snapshot: id,

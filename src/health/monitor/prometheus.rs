@@ -7,6 +7,7 @@ use std::fmt::Write as _;
 
 use crate::base::time::Timestamp;
 use crate::health::picture::{Health, JobHealth, RepositoryHealth};
+use crate::health::problems::SCHEDULE;
 
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 /// Alert rules for these metrics.
@@ -117,6 +118,8 @@ pub fn metrics(health: &Health) -> String {
         vec![],
         health.undelivered as f64,
     );
+    let is_inactive = health.problems.iter().any(|problem| problem.about == SCHEDULE);
+    one("schedule_inactive", "1 if an installed task will not start.", vec![], u8::from(is_inactive).into());
     one("state_timestamp_seconds", "When these metrics were made.", vec![], health.time.seconds as f64);
     let version = vec![("version", env!("CARGO_PKG_VERSION").to_owned())];
     one("build_info", "The version of the program.", version, 1.0);

@@ -48,6 +48,12 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has told nothing for {{ $value | humanizeDuration }}"
           command: lifeboat monitor prometheus
+      - alert: ScheduleInactive
+        expr: lifeboat_schedule_inactive == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "A scheduled task on {{ $labels.instance }} will not start"
+          command: lifeboat schedule install
       - alert: RepositoryDamaged
         expr: lifeboat_check_damaged_objects > 0
         labels: {severity: critical}

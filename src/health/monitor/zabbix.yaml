@@ -57,6 +57,11 @@ zabbix_export:
                 - $.problems
           master_item:
             key: lifeboat.status
+          triggers:
+            - uuid: 8c1e5b7a42d94f0b9a36d1e07c54b2f9
+              expression: 'find(/Lifeboat/lifeboat.problems,,"like","will not start")=1'
+              name: 'Lifeboat: a scheduled task will not start'
+              priority: WARNING
       discovery_rules:
         - uuid: 617959ce3f1f45a89e5271007814e8a2
           name: 'Lifeboat: jobs'

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use crate::cli::settings::HOOK_FILE;
 use crate::cli::settings::model::Settings;
 use crate::notify::model::SecretSource;
 use crate::repo::choose::Shelf;
@@ -59,7 +60,11 @@ pub fn missing(settings: &mut Settings) -> Vec<String> {
         let certificates = channel.ca_file.clone().map(File);
         let secrets = channel.secrets().filter_map(|text| SecretSource::parse(text));
         let sources: Vec<SecretSource> = secrets.chain(certificates).collect();
-        named.extend(sources.into_iter().map(|source| (source, format!("for the channel {name}"))));
+        for source in sources {
+            let is_hook = matches!(&source, File(path) if path.ends_with(HOOK_FILE));
+            let how = if is_hook { "; after the rescue, run `lifeboat setup --tell URL`" } else { "" };
+            named.push((source, format!("for the channel {name}{how}")));
+        }
     }
     named.into_iter().filter_map(|(source, what)| Some(format!("{}: {what}", lacking(&source)?))).collect()
 }

@@ -92,7 +92,24 @@ fn drill(args: &RunArgs, context: &Context, choice: &RepositoryChoice) -> Result
     };
     drill.conclude(args.owner.as_ref().unwrap_or(&ran_by), SystemClock.now());
     keep(&mut drill, &repository, &state_dir, context)?;
+    explain_predecessors(&drill.rehearsals, context);
     Ok(drill)
+}
+
+/// Explains a missed RPO of a machine whose host name another machine has used since.
+fn explain_predecessors(rehearsals: &[Rehearsal], context: &Context) {
+    let is_late = |one: &Rehearsal| one.rpo_wanted_seconds.is_some_and(|limit| one.rpo_seconds > limit);
+    let key = |one: &Rehearsal| Some((one.snapshots.first()?.host.clone(), one.job.clone()?));
+    for old in rehearsals.iter().filter(|one| is_late(one) && key(one).is_some()) {
+        if let Some(new) = rehearsals.iter().find(|new| !is_late(new) && key(new) == key(old)) {
+            context.output.note(&format!(
+                "{} shares its host name with a newer machine. A replaced machine is drilled until 14 days \
+                 after its last backup; to drill only the newer one: lifeboat drill {}",
+                escape::text(&old.name),
+                escape::shell(&new.name)
+            ));
+        }
+    }
 }
 
 /// The directory to restore into: `--dir`, or else the temporary directory with the most free space.

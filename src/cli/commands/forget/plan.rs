@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
+use crate::cli::choosing::own_host;
 use crate::cli::commands::forget::Args;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -17,8 +18,8 @@ use crate::repo::choose::name::Filter;
 use crate::repo::choose::{Chosen, choose};
 use crate::repo::clock;
 use crate::repo::open::Repository;
-use crate::repo::snapshot;
 use crate::repo::visible::Visibility;
+use crate::repo::{snapshot, twins};
 use crate::schema::mistake::nearest;
 use crate::text::escape;
 
@@ -113,6 +114,7 @@ pub fn plan(
     repository: &Repository,
     protected: &HashSet<SnapshotId>,
     now: Timestamp,
+    context: &Context,
 ) -> Result<Vec<GroupPlan>, Failure> {
     if matches!(wanted, Wanted::Snapshots) {
         return named(args, repository, protected, now);
@@ -121,7 +123,7 @@ pub fn plan(
     let readable: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
     let tags: BTreeSet<String> = readable.iter().flat_map(|snapshot| snapshot.tags.clone()).collect();
     let clock = clock::ahead(now, readable.iter().map(|snapshot| snapshot.time));
-    let mut plans = Vec::new();
+    let (mut plans, mut skipped) = (Vec::new(), BTreeSet::new());
     let collected = Visibility::read(repository.client(), repository.keyring())?;
     let ever_protected = collected.decisions.protected(Timestamp::default());
     let has_expired = |id| ever_protected.contains_key(&id) && !protected.contains(&id);
@@ -134,6 +136,12 @@ pub fn plan(
             _ => None,
         };
         if !args.host.is_empty() && !args.host.contains(&group.host) {
+            continue;
+        }
+        if let Some(job) = job.filter(|_| args.host.is_empty() && args.policy.policy().is_empty())
+            && !is_covered(&group, job, &own_host(context)?, repository)
+        {
+            skipped.insert(group.title);
             continue;
         }
         let mut policy = policy(&args.policy, job);
@@ -156,7 +164,27 @@ pub fn plan(
         });
         plans.push(GroupPlan { group, verdicts, simulated });
     }
+    if !skipped.is_empty() {
+        context.output.note(&format!(
+            "skipped the snapshots of {}: to include other hosts, use --host or set `retention_hosts`",
+            escape::text(&Vec::from_iter(skipped).join(", "))
+        ));
+    }
     Ok(plans)
+}
+
+/// True if the job's configured policy applies to `group`. Another machine may have a job of the same name
+/// with a different policy.
+fn is_covered(group: &Group, job: &JobSettings, own_host: &str, repository: &Repository) -> bool {
+    if job.retention_hosts.iter().any(|host| host == "*" || *host == group.host) {
+        return true;
+    }
+    let own_id = repository.machine_id();
+    let is_own = |one: &snapshot::Snapshot| {
+        let ids = one.machine.as_ref().zip(own_id.as_ref());
+        one.twin.is_none() || ids.is_some_and(|(machine, own)| twins::is_same(&machine.id, own))
+    };
+    group.host == job.host.as_deref().unwrap_or(own_host) && group.snapshots.iter().any(is_own)
 }
 
 /// The command-line policy, or else the job's. Time zone and forget limit can be overridden separately.

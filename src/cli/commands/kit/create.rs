@@ -2,7 +2,7 @@
 
 use std::fs::File;
 use std::io::{self, Write};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use tar::Header;
 
@@ -30,7 +30,7 @@ use crate::store::s3::S3Store;
 use crate::store::s3::options::S3Options;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
-use crate::sys::file::atomic_write_with;
+use crate::sys::file::{atomic_write, atomic_write_with, create_private_dir};
 use crate::text::escape;
 
 /// This program, even if its file was replaced since it started.
@@ -49,6 +49,7 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
     let mut left_out = Vec::new();
     let site = site(&repository, &choice, context, &mut left_out)?;
     let key = KitKey::make(&args.key, before.as_ref(), typed, &repository)?;
+    expect_no_shares(args, &key, &path.with_extension("html"))?;
     let manifest = Manifest {
         schema: SCHEMA.into(),
         made: SystemClock.now(),
@@ -58,7 +59,8 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
         slot: key.slot.clone(),
         sharing: key.sharing,
     };
-    let written = credentials(&choice, &key, before, &repository, &mut left_out).and_then(|credentials| {
+    let sealed = credentials(&choice, &key, before, &repository, &mut left_out, context);
+    let written = sealed.and_then(|credentials| {
         let name = path.file_name().unwrap_or_default().to_string_lossy().into_owned();
         let contents = Contents { manifest: &manifest, key: &key, site: site.as_ref(), credentials };
         let sheets = page::page(&manifest, &name, &key, context);
@@ -107,6 +109,15 @@ fn expect_free_page(args: &CreateArgs, path: &Path) -> Result<(), Failure> {
     Ok(())
 }
 
+/// Refuses to overwrite the page of a kit that keeps its shares, because they cannot be printed again.
+fn expect_no_shares(args: &CreateArgs, key: &KitKey, page: &Path) -> Result<(), Failure> {
+    if args.print && key.sharing.is_some() && key.shares.is_empty() && page.exists() {
+        return Err(Failure::usage(format!("{} may hold the only copy of the shares", escape::path(page)))
+            .hint("print the page and delete the file, or leave out --print; the kit was not changed"));
+    }
+    Ok(())
+}
+
 /// Warns about jobs that this kit does not cover, and about earlier kits whose keys still work.
 fn warn(
     manifest: &Manifest,
@@ -141,7 +152,7 @@ fn tell(
         text.push_str(&format!("wrote {}: print it, then delete the file\n", escape::path(page)));
     }
     text.push_str(&format!("{risk}\n"));
-    left_out.iter().for_each(|why| context.output.warning(&format!("not in it: {why}")));
+    left_out.iter().for_each(|why| context.output.warning(&format!("not in the kit: {why}")));
     if !context.output.quiet {
         text.push_str("Keep them where the disaster cannot take them. Next: lifeboat kit test\n");
     }
@@ -172,17 +183,17 @@ fn absolute(url: &str) -> String {
 }
 
 /// The buckets' access keys as an AWS credentials file, encrypted with the kit's passphrase. If an earlier
-/// kit's key is reused and its passphrase is unknown, that kit's credentials are copied unchanged.
+/// kit's key is reused and its passphrase is unknown, that kit's credentials are copied unchanged, and
+/// reported unless they are known to be current.
 fn credentials(
     choice: &RepositoryChoice,
     key: &KitKey,
     before: Option<Archive>,
     repository: &Repository,
     left_out: &mut Vec<String>,
+    context: &Context,
 ) -> Result<Option<Vec<u8>>, Failure> {
-    let Some(passphrase) = &key.passphrase else {
-        return Ok(before.and_then(|before| before.credentials));
-    };
+    let kept = before.and_then(|before| before.credentials).filter(|_| key.passphrase.is_none());
     let mut text = String::new();
     for url in choice.urls().filter(|url| directory_of(url).is_none()) {
         let options = S3Options::parse(url.trim_start_matches("s3://")).map_err(Failure::usage)?;
@@ -192,6 +203,9 @@ fn credentials(
         match repository.client().finish(S3Store::new(options, false).lasting_key())? {
             Some(_) if text.contains(&profile) => {}
             Some(key) => text.push_str(&format!("{profile}{}", key.expose())),
+            None if kept.is_some() => context.output.warning(&format!(
+                "the kit keeps its old access key for {location}; check it with `lifeboat kit test`"
+            )),
             None => left_out.push(format!(
                 "a key for {location}: this machine has only one that expires; set AWS_ACCESS_KEY_ID and \
                  AWS_SECRET_ACCESS_KEY, and run this again"
@@ -200,10 +214,31 @@ fn credentials(
     }
     let text = SecretText::new(text);
     if text.expose().is_empty() {
-        return Ok(None);
+        return Ok(kept);
     }
+    let receipts = context.state_dir()?.join("kit-credentials");
+    let Some(passphrase) = &key.passphrase else {
+        if !kept.as_ref().is_some_and(|sealed| receipt(&receipts, sealed, &text).exists()) {
+            left_out.push(
+                "the current S3 access key, unless it is unchanged since the kit was made; to add it, give \
+                 the kit a new key with --new-passphrase or --shares"
+                    .into(),
+            );
+        }
+        return Ok(kept);
+    };
     let recipient = SlotRecipient::passphrase(passphrase.clone(), WORK_FACTOR_DEFAULT)?;
-    Ok(Some(recipient.seal_slot(text.expose().as_bytes(), &prompts())?))
+    let sealed = recipient.seal_slot(text.expose().as_bytes(), &prompts())?;
+    create_private_dir(&receipts)?;
+    atomic_write(&receipt(&receipts, &sealed, &text), b"")?;
+    Ok(Some(sealed))
+}
+
+/// The file whose existence records that `sealed` contains `text`. The hash stays on this machine, because it
+/// would let a finder of the kit test guesses at the access key.
+fn receipt(directory: &Path, sealed: &[u8], text: &SecretText) -> PathBuf {
+    let hash = blake3::Hasher::new().update(sealed).update(text.expose().as_bytes()).finalize();
+    directory.join(hash.to_hex().as_str())
 }
 
 struct Contents<'a> {

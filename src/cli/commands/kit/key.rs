@@ -65,8 +65,12 @@ impl KitKey {
             shares: Vec::new(),
         };
         match (before.filter(is_there), typed) {
-            (Some(before), _) => Ok(Self {
-                passphrase: before.passphrase.as_deref().and_then(decode_line),
+            (Some(before), typed) => Ok(Self {
+                passphrase: before
+                    .passphrase
+                    .as_deref()
+                    .and_then(decode_line)
+                    .or(typed.filter(|_| repository.keyring().origin() == before.manifest.slot)),
                 is_inside: before.passphrase.is_some(),
                 sharing: before.manifest.sharing,
                 ..old(&before.manifest.slot)

@@ -17,13 +17,14 @@ use crate::browse::error::BrowseError;
 use crate::browse::row::Row;
 use crate::browse::{cat, ls};
 use crate::cli::browsing::Opened;
-use crate::cli::choosing::path_of;
+use crate::cli::choosing::{own_host, path_of};
 use crate::cli::commands::kit::open::{at_one_of, manifest};
 use crate::cli::commands::kit::{TestArgs, key};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::kits::{Archive, FOLDER, Note, PASSPHRASE, PROGRAM, not_covered};
+use crate::cli::kits::{Archive, FOLDER, Manifest, Note, PASSPHRASE, PROGRAM, not_covered};
 use crate::cli::scratch::Scratch;
+use crate::cli::settings::model::Settings;
 use crate::repo::choose::series;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
@@ -95,6 +96,7 @@ fn in_sandbox(archive: &Path, args: &TestArgs, context: &Context) -> Result<Docu
     document.problems.extend(problems.map(str::to_owned));
     // The kit knows only the jobs that existed when it was made.
     if let (Some(kit), Ok(settings)) = (Archive::read(archive)?, context.settings()) {
+        report_unsaved_jobs(&mut document, &kit.manifest, settings, &own_host(context)?);
         let only = context.global.repo.as_deref().filter(|name| settings.repository.contains_key(*name));
         for (job, repository) in kit.manifest.jobs_elsewhere(settings) {
             let host = settings.job[job].host.as_ref().unwrap_or(&kit.manifest.host);
@@ -105,6 +107,28 @@ fn in_sandbox(archive: &Path, args: &TestArgs, context: &Context) -> Result<Docu
         }
     }
     Ok(document)
+}
+
+/// Adds a problem for each job that is configured for the kit's repository but has no backup there.
+fn report_unsaved_jobs(document: &mut Document, kit: &Manifest, settings: &Settings, own_host: &str) {
+    for (name, job) in &settings.job {
+        let repository = settings.repository_of(job).and_then(|name| settings.repository.get(name));
+        let host = job.host.as_deref().unwrap_or(own_host);
+        let (title, series) = (format!("{host}/{name}: "), format!(", job {name}"));
+        // Hosts may share a configuration and run only some of its jobs, but all run the scheduled ones.
+        let is_read = |read: &ReadFile| {
+            let machine = read.job.strip_suffix(&series);
+            machine.is_some_and(|machine| job.schedule.is_none() || machine.split('[').next() == Some(host))
+        };
+        let is_reported = |problem: &String| problem.starts_with(&title) || problem.contains(&series);
+        if repository.is_some_and(|repository| kit.opens(repository))
+            && !document.read.iter().any(is_read)
+            && !document.problems.iter().any(is_reported)
+        {
+            let command = format!("lifeboat backup {}", escape::shell(name));
+            document.problems.push(format!("{title}there is no backup yet; run `{command}`"));
+        }
+    }
 }
 
 /// Runs the kit's program on the kit, with an empty home directory and no other variables.

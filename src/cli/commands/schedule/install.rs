@@ -6,12 +6,12 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::schedule::{PlaceArgs, is_meant, needs};
+use crate::cli::commands::schedule::{PlaceArgs, is_meant, last_valid, needs};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
 use crate::cli::settings;
-use crate::schedule::files::{Installation, MARK, Rights, Scheduler, Task, configuration_of};
+use crate::schedule::files::{Installation, MARK, Rights, Scheduler, Task, configuration_of, program_of};
 use crate::sys::command::{Input, Invocation};
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write_with, create_private_dir, remove_if_present};
@@ -156,13 +156,24 @@ impl Place {
         let present: Vec<Option<bool>> = present.collect();
         Ok(if present.iter().all(Option::is_none) || self.expect_ours(context).is_err() {
             "no"
-        } else if !self.is_active(task) {
+        } else if !self.is_active(task) || files.iter().any(|(name, _)| self.lacks_program(name)) {
             "inactive"
         } else if present.iter().all(|same| *same == Some(true)) {
             "yes"
         } else {
             "outdated"
         })
+    }
+
+    /// False if systemd does not answer, as when a user's command runs outside a login session.
+    pub fn is_reachable(&self) -> bool {
+        self.systemctl(&["show", "--property=Version"]).is_ok()
+    }
+
+    /// True if the installed file `name` starts a program that no longer exists.
+    fn lacks_program(&self, name: &str) -> bool {
+        let program = fs::read_to_string(self.dir.join(name)).ok().and_then(|text| program_of(&text));
+        self.is_live && program.is_some_and(|program| matches!(program.try_exists(), Ok(false)))
     }
 
     fn is_active(&self, task: &Task) -> bool {
@@ -272,6 +283,7 @@ pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> Comm
     let changed = changed(place, &chosen, context)?;
     create_private_dir(&context.state_dir()?)?;
     create_private_dir(&context.cache_dir()?)?;
+    last_valid::save(context);
     let is_gone = |(_, name): &(PathBuf, String)| !tasks.iter().any(|(task, _)| task.name == *name);
     let gone: Vec<_> = place.own().into_iter().filter(is_gone).collect();
     fs::create_dir_all(&place.dir).map_err(|error| SysError::at("create", &place.dir, error))?;

@@ -1,15 +1,18 @@
 //! Collects the user's answers from options or prompts, and generates the configuration.
 
 use std::fmt::Write as _;
+use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::cli::asking::answer;
-use crate::cli::commands::setup::Args;
+use crate::cli::commands::setup::{Args, bucket};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::secrets::TRIES;
-use crate::schedule::calendar::Calendar;
-use crate::store::check_url;
+use crate::cli::settings::HOOK_FILE;
+use crate::cli::settings::model::Settings;
+use crate::schedule::calendar::{Calendar, EXPECTED};
+use crate::store::{check_url, directory_of};
 use crate::sys::file::absolute;
 use crate::text::escape;
 
@@ -19,8 +22,6 @@ const USUAL_SCHEDULE: &str = "daily 02:17";
 pub const NEVER: &str = "never";
 /// The start of a configuration that `setup` has written.
 pub const MARK: &str = "# Made by `lifeboat setup`";
-/// The file beside the configuration with the URL of the webhook.
-const HOOK_FILE: &str = "lifeboat.hook";
 /// URL prefixes of known webhook services; any other URL is a generic webhook.
 const HOOKS: [(&str, &str); 4] = [
     ("https://hooks.slack.com/", "slack"),
@@ -120,7 +121,8 @@ impl Answers {
         let url = context.repository(None).ok().map(|choice| choice.url);
         let question = "Where to: a directory on another disk, or s3://BUCKET/PREFIX";
         let url = person.ask(url.as_deref(), question, "", |typed| address(typed, context))?;
-        let question = "Who is notified of failures: a mail address, the URL of a web hook, or nobody";
+        let url = bucket::with_shell_options(url);
+        let question = "Who is notified of failures: a mail address, the URL of a webhook, or nobody";
         let mut told = person.ask(args.tell.as_deref(), question, "nobody", Told::parse)?;
         if let Told::Mail { server, .. } = &mut told {
             let (given, question) = (args.mail_server.as_deref(), "The mail server, as HOST:PORT");
@@ -128,7 +130,7 @@ impl Answers {
         }
         let schedule = person.ask(args.schedule.as_deref(), "When", USUAL_SCHEDULE, |typed| {
             if typed != NEVER {
-                Calendar::parse(typed).map_err(Failure::usage)?;
+                Calendar::parse(typed).map_err(|why| Failure::usage(format!("{why}; write {EXPECTED}")))?;
             }
             Ok(typed.to_owned())
         })?;
@@ -139,6 +141,13 @@ impl Answers {
             (None, None) => OwnKey::Identity(absolute(path.with_file_name("lifeboat.key"))),
         };
         Ok(Self { path: path.to_owned(), url, key, sources, told, schedule })
+    }
+
+    /// A source on the same file system as the repository, if there is one.
+    pub fn source_beside_repository(&self) -> Option<&PathBuf> {
+        let device = |path: &Path| path.ancestors().find_map(|path| Some(path.metadata().ok()?.dev()));
+        let repository = device(&directory_of(&self.url)?)?;
+        self.sources.iter().find(|source| device(source) == Some(repository))
     }
 
     pub fn tells_somebody(&self) -> bool {
@@ -215,18 +224,32 @@ impl Answers {
     }
 }
 
+/// The webhook's secret file and its new contents, if the file is missing and --tell gives a URL.
+pub fn replacement_hook(args: &Args, settings: &Settings) -> Option<(PathBuf, String)> {
+    let Ok(Told::Hook(url)) = Told::parse(args.tell.as_ref()?) else { return None };
+    let (_, file) = settings.lost_secrets().into_iter().find(|(_, file)| file.ends_with(HOOK_FILE))?;
+    Some((file, url))
+}
+
 /// Refuses options that differ from the existing configuration at `path`, instead of ignoring them.
 pub fn refuse_changes(args: &Args, path: &Path, context: &Context) -> Result<(), Failure> {
     let settings = context.settings()?;
     let jobs = || settings.job.values();
     let sources = checked(&args.sources, context)?;
     let has_repository = |url: &String| {
-        let is_at =
-            |url: String| settings.repository.values().any(|one| Path::new(&one.url) == Path::new(&url));
+        let is_at = |url: String| {
+            // The first run may have appended options from the shell.
+            let extends = |own: &str| own.strip_prefix(&url).is_some_and(|rest| rest.starts_with(['?', '&']));
+            settings
+                .repository
+                .values()
+                .any(|one| Path::new(&one.url) == Path::new(&url) || extends(&one.url))
+        };
         settings.repository.contains_key(url) || address(url, context).is_ok_and(is_at)
     };
     let tells = |whom: &String| {
         whom == "nobody" && settings.channel.is_empty()
+            || replacement_hook(args, settings).is_some()
             || settings.contact.values().any(|contact| contact.email.as_ref() == Some(whom))
             || std::fs::read_to_string(path.with_file_name(HOOK_FILE)).is_ok_and(|url| url.trim() == whom)
     };

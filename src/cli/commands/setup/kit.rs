@@ -47,7 +47,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     } else if has_new || !has_passphrase(answers, context)? {
         words.extend(["--new-passphrase-file", "/dev/stdin"].map(Into::into));
     }
-    let what = "make the kit from which an empty machine begins again".into();
+    let what = "make the kit for recovering on a new machine".into();
     Ok(Some(Step { what, work: Work::Kit(words) }))
 }
 

@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
 use crate::cli::commands::schedule;
-use crate::cli::commands::setup::answers::{Answers, MARK, NEVER, OwnKey};
-use crate::cli::commands::setup::{Args, compare, key, kit};
+use crate::cli::commands::setup::answers::{Answers, MARK, NEVER, OwnKey, replacement_hook};
+use crate::cli::commands::setup::{Args, bucket, compare, expect_secrets, key, kit, replacement};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::opening;
@@ -55,8 +55,9 @@ pub enum Work {
     /// Sends a test message.
     Message,
     Files(Vec<(PathBuf, String)>),
-    Command(Vec<OsString>),
-    /// Like `Command`, with the kit's passphrase as input.
+    /// Makes this machine's first backup of a job.
+    Backup(String),
+    /// Runs this command, with the kit's passphrase as input.
     Kit(Vec<OsString>),
     /// Restores some files, and compares them with their sources.
     Compare,
@@ -91,9 +92,14 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
             answers.hook().into_iter().chain([(answers.path.clone(), answers.configuration())]).collect();
         add(format!("write {}", escape::path(&answers.path)), Work::Files(files));
     }
+    let hook = replacement_hook(args, settings);
+    let is_untested = hook.is_some() || !state.join(FIRST_MESSAGE).exists();
+    if let Some(hook) = hook {
+        add(format!("write {}", escape::path(&hook.0)), Work::Files(vec![hook]));
+    }
     let planned = answers.map(|_| "files".to_owned());
     for job in settings.job.keys().filter(is_new).chain(&planned) {
-        add(format!("back up {job}"), Work::Command(["backup", job].map(Into::into).to_vec()));
+        add(format!("back up {job}"), Work::Backup(job.clone()));
     }
     if !compare::is_done(&state) && (planned.is_some() || !settings.job.is_empty()) {
         add("restore some files and compare them with their sources".into(), Work::Compare);
@@ -107,12 +113,18 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
         }
     };
     if is_scheduled {
+        if let Some(file) = bucket::credentials(answers, context) {
+            add(
+                format!("save this shell's S3 access key in {}", escape::path(&file.0)),
+                Work::Files(vec![file]),
+            );
+        }
         add("schedule the backups".into(), Work::Schedule);
     }
     let text = context.global.config.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
     let has_operator = text.is_some_and(|text| text.starts_with(MARK))
         && (settings.channel.contains_key("operator") || settings.contact.contains_key("operator"));
-    if answers.map_or(has_operator && !state.join(FIRST_MESSAGE).exists(), Answers::tells_somebody) {
+    if answers.map_or(has_operator && is_untested, Answers::tells_somebody) {
         add("send a test message".into(), Work::Message);
     }
     steps.extend(kit);
@@ -199,6 +211,7 @@ impl Step {
                 return installed.map_err(|failure| failure.hint("`--schedule never` leaves this step out"));
             }
             Work::Message => {
+                expect_secrets(context)?;
                 run(["notify", "test", "operator"].map(Into::into).to_vec(), Input::Nothing, context)
                     .map_err(|failure| failure.hint("check the channel in the configuration"))?;
                 atomic_write(&context.state_dir()?.join(FIRST_MESSAGE), b"")?;
@@ -209,7 +222,10 @@ impl Step {
                     atomic_write(path, text.as_bytes())?;
                 }
             }
-            Work::Command(words) => return run(words.clone(), Input::Nothing, context),
+            Work::Backup(job) => {
+                replacement::expect_restored(job, context)?;
+                return run(["backup", job].map(Into::into).to_vec(), Input::Nothing, context);
+            }
             Work::Kit(words) => {
                 let typed = passphrase.map_or("", SecretText::expose);
                 return run(words.clone(), Input::Bytes(typed.as_bytes()), context);
@@ -259,8 +275,13 @@ pub fn call(
     is_in_sight: bool,
     context: &Context,
 ) -> Result<Finished, Failure> {
+    let invocation = Invocation { is_in_sight, ..invocation(words, context)? };
+    Ok(invocation.run(input, Some(context.interrupt()?))?)
+}
+
+pub fn invocation(words: Vec<OsString>, context: &Context) -> Result<Invocation, Failure> {
     let program = std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))?;
-    let mut invocation = Invocation { is_in_sight, ..Invocation::new(program, words) };
+    let mut invocation = Invocation::new(program, words);
     let variables = [
         ("LIFEBOAT_CONFIG", &context.global.config),
         ("LIFEBOAT_STATE_DIR", &context.global.state_dir),
@@ -272,5 +293,5 @@ pub fn call(
         }
     }
     invocation.environment.without.extend(KEYS.map(Into::into));
-    Ok(invocation.run(input, Some(context.interrupt()?))?)
+    Ok(invocation)
 }
