@@ -483,3 +483,43 @@ fn a_machine_prunes_only_once_at_a_time_on_a_store_without_conditional_writes() 
     let _held = UnixListener::bind_addr(&SocketAddr::from_abstract_name(name).unwrap()).unwrap();
     assert_eq!([run(&["prune"]), run(&["prune", "--dry-run"])], [Some(11), Some(0)]);
 }
+
+#[test]
+fn the_intact_one_of_two_copies_is_never_deleted() {
+    let world = World::new();
+    back_up(&world, 1);
+    // Two backups that know nothing of each other.
+    let first: Vec<_> = [world.objects("packs"), world.objects("index")]
+        .concat()
+        .into_iter()
+        .map(|path| (fs::read(&path).unwrap(), path))
+        .collect();
+    first.iter().for_each(|(_, path)| fs::remove_file(path).unwrap());
+    world.run(&["backup", "source"]);
+    first.iter().for_each(|(bytes, path)| fs::write(path, bytes).unwrap());
+    let mut twins = world.objects("packs");
+    twins.retain(|path| fs::metadata(path).unwrap().len() > 300_000);
+    twins.sort();
+    assert_eq!(twins.len(), 2);
+    // The pack with the lower name is preferred.
+    let mut bytes = fs::read(&twins[0]).unwrap();
+    bytes[1000..200_000].fill(0);
+    fs::write(&twins[0], bytes).unwrap();
+    assert_eq!((world.run(&["prune"]).status, twins[1].exists()), (Some(4), true));
+    world.run(&["check", "--read-data"]);
+    assert_eq!((world.run(&["prune"]).status, twins[0].exists()), (Some(0), false));
+    assert_eq!(world.restore(&world.path("source"), "out", &[]).status, Some(0));
+    assert_same(&world.path("source"), &world.path("out"));
+}
+
+#[test]
+fn prune_and_its_dry_run_report_by_how_much_the_repository_shrinks() {
+    let world = wasteful(|seed| noise(1_000_000, seed), "3");
+    let before = repository_bytes(&world);
+    let reports = [&["--dry-run"][..], &[]]
+        .map(|more| world.json(&[&["prune", "--max-unused", "0%", "--json"], more].concat()));
+    for report in reports {
+        let net = report["bytes_freed"].as_u64().unwrap() - report["bytes_written"].as_u64().unwrap();
+        assert!(net.abs_diff(before - repository_bytes(&world)) < 100_000, "{report}");
+    }
+}

@@ -346,3 +346,17 @@ fn a_missing_source_that_returns_empty_is_reported_until_that_is_accepted() {
     fs::create_dir(world.path("disk")).unwrap();
     assert_eq!([backup(&[]), backup(&[]), backup(&["--force"]), backup(&[])], [3, 3, 0, 0]);
 }
+
+#[test]
+fn a_disk_that_is_too_full_for_repacking_is_still_pruned() {
+    let world = World::new();
+    let script =
+        "mkdir -p disk source; mount -t tmpfs -o size=24m none disk; export LIFEBOAT_REPO=$PWD/disk/repo
+        cp -a repo disk; head -c 2000000 /dev/urandom > source/stays
+        for n in 1 2 3; do head -c 5000000 /dev/urandom > source/file; $LB backup source; done
+        head -c 99999999 /dev/zero > disk/filler || true
+        $LB forget --keep-last 1; $LB prune --max-unused 0% || echo status $?
+        $LB prune --max-unused 0%; $LB check --read-data";
+    let Some(run) = among_mounts(&world, script) else { return };
+    assert!(run.status == Some(0) && run.stdout.contains("status 3"), "{run:?}");
+}

@@ -48,7 +48,7 @@ pub struct Args {
     pub dry_run: bool,
 
     /// Only delete, and leave the index to the next run: for a full store
-    #[arg(long)]
+    #[arg(long, conflicts_with_all = ["max_unused", "max_repack"])]
     pub delete_only: bool,
 
     /// Stop after this time, such as 2h; the next run continues
@@ -155,10 +155,21 @@ fn collect_in(
     figures.unused_bytes = Some(report.bytes_unused);
     let (schema, dry_run) = ("lifeboat.prune/1", args.dry_run);
     let document = object! { schema, dry_run, #[serde(flatten)] report: &report };
-    context.output.report(&document, || told(&report))?;
+    context.output.report(&document, || told(&report, args))?;
     let client = repository.client();
     let state = client.store().replicas().map(|replicas| replicas.set().state());
     figures.replicas = state.map(|state| state.replicas.iter().map(Replica::from).collect());
+    if let Some(pack) = report.damaged.first() {
+        let text = format!("pack {pack} is damaged, so other copies of its data were kept");
+        context.output.warning(&format!("{text}; run `lifeboat check --read-data`"));
+        return Ok(Outcome::Told(ErrorKind::Damage));
+    }
+    if report.lacked_room {
+        context
+            .output
+            .warning("the store was too full for repacking; run this again, perhaps with --max-repack");
+        return Ok(Outcome::Told(ErrorKind::Partial));
+    }
     Ok(if args.dry_run { Outcome::Done } else { replicas::ended(context, client) })
 }
 
@@ -198,15 +209,18 @@ fn refuse_without_snapshots(repository: &Repository) -> Result<(), Failure> {
     Err(Failure::new(ErrorKind::NotNow, text))
 }
 
-fn told(report: &CollectReport) -> String {
+fn told(report: &CollectReport, args: &Args) -> String {
     let is_foreseen = matches!(report.ending, Ending::Foreseen | Ending::ForeseenUnderWay);
     let verb = if is_foreseen { "would free" } else { "freed" };
     let mut text = format!(
         "{verb} {}: {}, {}\n",
-        format::size(report.bytes_freed),
+        format::size(report.bytes_freed.saturating_sub(report.bytes_written)),
         format::counted(report.packs_deleted, "pack", "packs"),
         format::counted(report.snapshots_deleted, "snapshot", "snapshots"),
     );
+    if report.keeps_versions {
+        text.push_str("the bucket keeps this data as old versions: see `lifeboat lock sweep`\n");
+    }
     if report.packs_kept > 0 {
         text.push_str(&format!(
             "kept {} in {}, of which {} are not needed\n",
@@ -214,8 +228,13 @@ fn told(report: &CollectReport) -> String {
             format::counted(report.packs_kept, "pack", "packs"),
             format::size(report.bytes_unused),
         ));
-        if report.bytes_unused as f64 > report.bytes_kept as f64 * MAX_UNUSED_PERCENT / 100.0 {
-            text.push_str("with a restorer's key, `lifeboat prune --max-unused 5%` frees most of that\n");
+        let percent = args.max_unused.unwrap_or(MAX_UNUSED_PERCENT);
+        if report.bytes_unused as f64 > report.bytes_kept as f64 * percent / 100.0 {
+            if args.repack().is_none() {
+                text.push_str("with a restorer's key, `lifeboat prune --max-unused 5%` frees most of that\n");
+            } else if args.max_repack.is_some() {
+                text.push_str("a larger --max-repack frees more\n");
+            }
         }
     }
     text.push_str(&match report.ending {

@@ -243,7 +243,8 @@ impl IndexedRepository {
         }
     }
 
-    pub(super) fn read_at(&self, id: &ChunkId, location: &Location) -> Result<Bytes, ReadError> {
+    /// Reads and verifies the copy of a chunk at `location`, without trying other packs.
+    pub fn read_at(&self, id: &ChunkId, location: &Location) -> Result<Bytes, ReadError> {
         let start = location.offset as usize;
         let of = |block: Bytes| Some(block.slice(start..start + location.len as usize));
         let right = |chunk: &Bytes| self.verify(location.kind, id, chunk);

@@ -7,7 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use crate::base::ids::{ChunkId, ChunkKind};
+use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::{limits, recycle};
 use crate::compress::{CompressError, Compressor, DEFAULT_LEVEL, Decompressor, is_self_contained};
@@ -40,13 +40,14 @@ const PACK_MIN_BYTES: u64 = 4 << 20;
 pub type Moved = (ChunkId, Location);
 
 /// Copies the chunks `moved`, which are in storage order, until `is_late`, and publishes the new packs.
+/// Returns their names.
 pub fn copy(
     survey: &Survey,
     moved: &[Moved],
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
     is_late: &(dyn Fn() -> bool + Sync),
-) -> Result<(), CollectError> {
+) -> Result<Vec<PackName>, CollectError> {
     let indexed = &survey.indexed;
     let (span_bytes, threads) = if indexed.is_distant() {
         (REMOTE_SPAN_BYTES, DOWNLOADS)
@@ -192,6 +193,7 @@ struct Unpublished {
     /// Uploads in progress, each with the index rows that are added once it has succeeded.
     uploads: VecDeque<(Pending, PackRow, Directory)>,
     rows: SegmentRows,
+    written: Vec<PackName>,
 }
 
 impl Unpublished {
@@ -205,6 +207,7 @@ impl Unpublished {
             && let Some((upload, pack, directory)) = self.uploads.pop_front()
         {
             upload.wait()?;
+            self.written.push(pack.name);
             self.rows.add_pack(pack, &directory);
         }
         Ok(())
@@ -222,7 +225,8 @@ impl<'a> Output<'a> {
     fn new(survey: &'a Survey) -> Self {
         let pack_bytes = (survey.stored.values().sum::<u64>() / PACKS_MIN).max(PACK_MIN_BYTES);
         let (data, meta) = (PackWriter::create(ChunkKind::Data), PackWriter::create(ChunkKind::Meta));
-        let unpublished = Unpublished { data, meta, uploads: VecDeque::new(), rows: SegmentRows::default() };
+        let (uploads, rows, written) = Default::default();
+        let unpublished = Unpublished { data, meta, uploads, rows, written };
         Self { repository: survey.indexed.repository(), pack_bytes, unpublished: Mutex::new(unpublished) }
     }
 
@@ -262,11 +266,12 @@ impl<'a> Output<'a> {
         segments::write(self.repository, &mut rows, self.repository.keyring().certificate(), Vec::new())
     }
 
-    fn finish(&self) -> Result<(), CollectError> {
+    fn finish(&self) -> Result<Vec<PackName>, CollectError> {
         let mut state = lock(&self.unpublished);
         self.upload(&mut state, ChunkKind::Data)?;
         self.upload(&mut state, ChunkKind::Meta)?;
         state.wait(0)?;
-        self.publish(&mut state)
+        self.publish(&mut state)?;
+        Ok(std::mem::take(&mut state.written))
     }
 }

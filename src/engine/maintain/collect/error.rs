@@ -53,8 +53,8 @@ pub enum CollectError {
     Lost { count: usize },
     /// Something that a snapshot needs cannot be read or found.
     #[error(
-        "nothing is collected while {path} of snapshot {id} is damaged; run `lifeboat check`, and give the \
-         snapshot up with `lifeboat forget {id}` if it cannot be mended"
+        "nothing is collected while {path} of snapshot {id} is damaged; run `lifeboat check` and \
+         `lifeboat repair`, and as a last resort `lifeboat forget {id}`"
     )]
     Damaged { id: SnapshotId, path: String, source: Box<ReadError> },
     /// A replica that is away may have what seems to be lost.

@@ -8,7 +8,7 @@
 //! genuine ones must not be deleted for them. Everybody relies on a restorer's packs, so one of these is
 //! enough. Packs that a check found damaged are the last choice, and never replace those of other keys.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 
 use crate::base::ids::{ChunkId, PackName};
 use crate::base::monitor::{Interrupt, Monitor};
@@ -19,7 +19,13 @@ use crate::index::trust::{Circle, Publisher};
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::walk::Walk;
 use crate::repo::open::{OpenError, Survey};
+use crate::repo::read::ReadError;
 use crate::repo::snapshot::Snapshot;
+use crate::store::error::StoreError;
+use crate::sys::parallel;
+
+/// Blocks that are verified concurrently on a remote store.
+const READERS: usize = 16;
 
 #[derive(Debug, Default)]
 pub struct Marked {
@@ -29,6 +35,8 @@ pub struct Marked {
     /// For each row, whether the chunk is needed.
     seen: Bits,
     trust: Trust,
+    /// Packs with a copy of a chunk that is kept in another pack.
+    redundant: HashSet<PackName>,
 }
 
 /// On which packs everybody may rely.
@@ -65,6 +73,55 @@ impl Marked {
         Ok(found.iter().any(|place| stays(place) && self.trust.is_enough(place)))
     }
 
+    /// Before a copy of a needed chunk is deleted, reads the copies that stay, unless one is in a `fresh` pack.
+    /// If one is damaged, all are kept. Returns the damaged packs that no check has reported yet.
+    pub fn keep_intact_copies(
+        &mut self,
+        survey: &Survey,
+        fresh: &HashSet<PackName>,
+        interrupt: &Interrupt,
+    ) -> Result<BTreeSet<PackName>, CollectError> {
+        let (mut going, mut staying) = (HashSet::new(), Vec::new());
+        self.for_each_needed(&mut |id, place| {
+            going.extend((!self.needed.contains_key(&place.pack)).then_some(*id))
+        })?;
+        for id in going {
+            let mut copies = self.copies(&id)?;
+            copies.retain(|place| self.needed.contains_key(&place.pack));
+            if !copies.iter().any(|place| fresh.contains(&place.pack)) {
+                staying.extend(copies.into_iter().map(|place| (id, place)));
+            }
+        }
+        staying.sort_unstable_by_key(|(_, place)| (place.pack, place.block_offset));
+        let blocks: Vec<_> = staying
+            .chunk_by(|(_, one), (_, next)| (one.pack, one.block_offset) == (next.pack, next.block_offset))
+            .collect();
+        let threads = survey.indexed.repository().client().at_once(READERS);
+        let errors = parallel::try_map(threads, &blocks, |chunks| damage_in(survey, chunks, interrupt))?;
+        let mut damaged = BTreeSet::new();
+        for (chunks, error) in blocks.into_iter().zip(errors) {
+            match error {
+                None => continue,
+                // Another collector may have deleted the pack since it was listed.
+                Some(ReadError::Fetch { .. }) => {}
+                Some(_) => {
+                    damaged.extend(Some(chunks[0].1.pack).filter(|pack| !self.trust.doubted.contains(pack)))
+                }
+            }
+            for (id, _) in chunks {
+                self.copies(id)?.iter().for_each(|place| need(&mut self.needed, place));
+            }
+        }
+        Ok(damaged)
+    }
+
+    /// The stored copies of a needed chunk.
+    fn copies(&self, id: &ChunkId) -> Result<Vec<Location>, CollectError> {
+        let mut found = Vec::new();
+        self.places.find(id, &mut found).map_err(|Broken| CollectError::Cache)?;
+        Ok(found.iter().filter(|place| self.seen.is_set(place.row)).map(|place| place.location).collect())
+    }
+
     /// Calls `see` for every place of every needed chunk.
     pub fn for_each_needed(&self, see: &mut dyn FnMut(&ChunkId, &Location)) -> Result<(), CollectError> {
         let seen = self.places.for_each(&mut |row, id, location| {
@@ -75,15 +132,35 @@ impl Marked {
         seen.map_err(|Broken| CollectError::Cache)
     }
 
-    /// Packs with at least one chunk that no snapshot needs.
+    /// Packs with at least one chunk that no snapshot needs, or that is kept elsewhere.
     pub fn wasteful(&self) -> Result<HashSet<PackName>, CollectError> {
-        let mut wasteful = HashSet::new();
+        let mut wasteful = &self.redundant - &self.trust.doubted;
         let seen = self.places.for_each(&mut |row, _, location| {
             if !self.seen.is_set(row) {
                 wasteful.insert(location.pack);
             }
         });
         seen.map(|()| wasteful).map_err(|Broken| CollectError::Cache)
+    }
+}
+
+/// The first damage among `chunks`. Chunks in cold storage, or that this key cannot read, are assumed intact.
+fn damage_in(
+    survey: &Survey,
+    chunks: &[(ChunkId, Location)],
+    interrupt: &Interrupt,
+) -> Result<Option<ReadError>, CollectError> {
+    if interrupt.is_set() {
+        return Err(CollectError::Interrupted);
+    }
+    match chunks.iter().find_map(|(id, place)| survey.indexed.read_at(id, place).err()) {
+        None
+        | Some(
+            ReadError::Key(_)
+            | ReadError::Fetch { source: StoreError::Cold { .. } | StoreError::Denied { .. }, .. },
+        ) => Ok(None),
+        Some(ReadError::Fetch { source, .. }) if !source.is_of_one_object() => Err(source.into()),
+        damage => Ok(damage),
     }
 }
 
@@ -124,34 +201,45 @@ pub fn mark(
         None => walk.run()?,
     };
     let trust = Trust { doubted: index.doubted(), revoked: choice.revoked.clone() };
-    if walk.has_several() {
-        walk.choose(&trust, &mut needed)?;
-    }
+    let redundant = if walk.has_several() { walk.choose(&trust, &mut needed)? } else { HashSet::new() };
     let Walk { places, seen, .. } = walk;
-    Ok(Marked { needed, places, seen, trust })
+    Ok(Marked { needed, places, seen, trust, redundant })
 }
 
 impl Walk<'_> {
-    /// Chooses the places of chunks that several packs have, in the order of the index.
-    fn choose(&self, trust: &Trust, needed: &mut HashMap<PackName, u64>) -> Result<(), CollectError> {
-        let (mut found, mut is_broken) = (Vec::new(), false);
+    /// Chooses the places of chunks that are in several packs. Returns the packs with a copy that was not chosen.
+    fn choose(
+        &self,
+        trust: &Trust,
+        needed: &mut HashMap<PackName, u64>,
+    ) -> Result<HashSet<PackName>, CollectError> {
+        let (mut found, mut redundant, mut is_broken) = (Vec::new(), HashSet::new(), false);
         let seen = self.places.for_each(&mut |row, id, location| {
             if self.several.is_set(row) {
                 is_broken |= self.find(location.kind, id, &mut found).is_err();
-                self.keep(&mut found, trust, needed);
+                let kept = self.keep(&mut found, trust, needed);
+                redundant.extend(
+                    found.iter().map(|place| place.location.pack).filter(|pack| !kept.contains(pack)),
+                );
             }
         });
-        if is_broken { Err(CollectError::Cache) } else { seen.map_err(|Broken| CollectError::Cache) }
+        if is_broken || seen.is_err() { Err(CollectError::Cache) } else { Ok(redundant) }
     }
 
-    /// Decides which of a chunk's places are kept.
-    fn keep(&self, found: &mut [Place], trust: &Trust, needed: &mut HashMap<PackName, u64>) {
+    /// Decides which of a chunk's places are kept, and returns their packs.
+    fn keep(
+        &self,
+        found: &mut [Place],
+        trust: &Trust,
+        needed: &mut HashMap<PackName, u64>,
+    ) -> HashSet<PackName> {
         found.sort_by_key(|Place { location: Location { pack, .. }, .. }| {
             let is_condemned = self.choice.condemned.contains(pack);
             (trust.doubted.contains(pack), is_condemned, !needed.contains_key(pack), *pack)
         });
         if let Some(place) = found.iter().find(|place| trust.is_enough(place)) {
-            return need(needed, &place.location);
+            need(needed, &place.location);
+            return HashSet::from([place.location.pack]);
         }
         let (mut served, mut kept) = (HashSet::new(), HashSet::new());
         for place in found {
@@ -161,6 +249,7 @@ impl Walk<'_> {
                 need(needed, &place.location);
             }
         }
+        kept
     }
 }
 

@@ -33,6 +33,7 @@ use crate::repo::epoch_store::{self, EpochError, Newest};
 use crate::repo::open::{Repository, Survey};
 use crate::repo::snapshot::{self, Listed, Snapshot};
 use crate::repo::visible::Visibility;
+use crate::store::error::StoreError;
 
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
@@ -75,6 +76,7 @@ pub fn collect(context: Context<'_>, options: CollectOptions) -> Result<CollectR
         condemned: None,
         vouched: HashSet::new(),
         listed: Vec::new(),
+        fresh: HashSet::new(),
         report: CollectReport::default(),
     };
     let mut has_begun = false;
@@ -136,6 +138,8 @@ struct Run<'a> {
     vouched: HashSet<PackName>,
     /// The last listing of snapshots, so that no record is read twice.
     listed: Vec<Listed>,
+    /// Packs that this run has written.
+    fresh: HashSet<PackName>,
     report: CollectReport,
 }
 
@@ -249,12 +253,23 @@ impl Run<'_> {
         Ok((survey, marked))
     }
 
+    /// The packs to rewrite.
+    fn wasteful(&self, survey: &Survey, marked: &Marked) -> Result<HashSet<PackName>, CollectError> {
+        let Some(limits) = self.options.repack.filter(|_| !self.report.lacked_room) else {
+            return Ok(HashSet::new());
+        };
+        Ok(repack::choose(&survey.stored, &marked.needed, &marked.wasteful()?, &limits))
+    }
+
     /// Reports what a run would do.
     fn foresee(&mut self, newest: &Newest, step: Step) -> Result<(), CollectError> {
         let live = self.live()?;
         let doomed = self.packs(newest.epoch.doomed)?;
         let (survey, marked) = self.mark(&live, &HashSet::new(), &doomed, None)?;
         self.report.foresee(&survey.stored, &marked, live.hidden)?;
+        for name in self.wasteful(&survey, &marked)? {
+            self.report.foresee_repack(survey.stored[&name], marked.needed[&name]);
+        }
         self.report.ending = if step == Step::Condemn { Ending::Foreseen } else { Ending::ForeseenUnderWay };
         Ok(())
     }
@@ -275,16 +290,25 @@ impl Run<'_> {
     fn condemn(&mut self, newest: &Newest, has_begun: &mut bool) -> Result<bool, CollectError> {
         let live = self.live()?;
         let (mut survey, mut marked) = self.mark(&live, &HashSet::new(), &HashSet::new(), None)?;
-        if let Some(limits) = &self.options.repack {
-            let wasteful = repack::choose(&survey.stored, &marked.needed, &marked.wasteful()?, limits);
-            if !wasteful.is_empty() {
-                let Context { monitor, interrupt, .. } = self.context;
-                repack::repack(&survey, &marked, &wasteful, monitor, interrupt, &|| self.is_late())?;
-                (survey, marked) = self.mark(&live, &wasteful, &HashSet::new(), Some(&marked))?;
-                let emptied = wasteful.iter().filter(|name| !marked.needed.contains_key(name));
-                self.report.packs_repacked += emptied.count() as u64;
+        let Context { repository, monitor, interrupt, .. } = self.context;
+        let wasteful = self.wasteful(&survey, &marked)?;
+        if !wasteful.is_empty() {
+            match repack::repack(&survey, &marked, &wasteful, monitor, interrupt, &|| self.is_late()) {
+                Ok(written) => self.fresh.extend(written),
+                // Deleting whole packs still works, and makes room for the next run.
+                Err(CollectError::Store(StoreError::Full { .. })) => self.report.lacked_room = true,
+                Err(error) => return Err(error),
             }
+            let before = std::mem::take(&mut survey.stored);
+            (survey, marked) = self.mark(&live, &wasteful, &HashSet::new(), Some(&marked))?;
+            // A repack that failed has not returned the names of its packs.
+            let is_own = |name| self.report.lacked_room || self.fresh.contains(name);
+            let new = survey.stored.iter().filter(|(name, _)| !before.contains_key(name) && is_own(*name));
+            self.report.bytes_written += new.map(|(_, size)| size).sum::<u64>();
         }
+        self.report.damaged.extend(marked.keep_intact_copies(&survey, &self.fresh, interrupt)?);
+        let emptied = wasteful.iter().filter(|name| !marked.needed.contains_key(name));
+        self.report.packs_repacked += emptied.count() as u64;
         let stored = &survey.stored;
         self.report.measure(stored, &marked)?;
         // A backup that was suspended while its packs were deleted may have added them to the index since.
@@ -303,7 +327,6 @@ impl Run<'_> {
             // If time ran out while repacking, the caller has to report that.
             return Ok(self.is_late());
         }
-        let repository = self.context.repository;
         let write = || {
             let list = epoch_store::write_list(repository.client(), newest.next, unneeded)?;
             let epoch = self.successor(newest).condemn(list);
@@ -339,7 +362,12 @@ impl Run<'_> {
             // The snapshots have not changed since, so they still need the same packs.
             Some(_) => condemned.into_iter().collect(),
             None => {
-                let (survey, marked) = self.mark(&live, &condemned, &HashSet::new(), None)?;
+                let (survey, mut marked) = self.mark(&live, &condemned, &HashSet::new(), None)?;
+                self.report.damaged.extend(marked.keep_intact_copies(
+                    &survey,
+                    &self.fresh,
+                    self.context.interrupt,
+                )?);
                 self.report.measure(&survey.stored, &marked)?;
                 condemned.into_iter().filter(|name| !marked.needed.contains_key(name)).collect()
             }
@@ -377,6 +405,7 @@ impl Run<'_> {
         self.report.snapshots_deleted += void;
         self.report.packs_deleted += swept.deleted;
         self.report.bytes_freed += swept.bytes;
+        self.report.keeps_versions |= swept.keeps_versions;
         if self.context.interrupt.is_set() {
             return Err(CollectError::Interrupted);
         }

@@ -43,8 +43,11 @@ pub fn choose(
     });
     let (mut chosen, mut bytes) = (HashSet::new(), 0);
     for (unused, size, name) in packs {
-        if left <= allowed || unused == 0 || limits.max_bytes.is_some_and(|max| bytes + size > max) {
+        if left <= allowed || unused == 0 {
             break;
+        }
+        if limits.max_bytes.is_some_and(|max| bytes + size > max) {
+            continue;
         }
         (left, bytes) = (left - unused, bytes + size);
         chosen.insert(name);
@@ -53,6 +56,7 @@ pub fn choose(
 }
 
 /// Copies the needed chunks of the packs `chosen` to new packs until `is_late`, and publishes them.
+/// Returns their names.
 pub fn repack(
     survey: &Survey,
     marked: &Marked,
@@ -60,7 +64,7 @@ pub fn repack(
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
     is_late: &(dyn Fn() -> bool + Sync),
-) -> Result<(), CollectError> {
+) -> Result<Vec<PackName>, CollectError> {
     let mut moved: Vec<Moved> = Vec::new();
     marked.for_each_needed(&mut |id, place| {
         if chosen.contains(&place.pack) {

@@ -1,6 +1,6 @@
 //! The report of a collection: what it did, and what it left.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap};
 
 use serde::Serialize;
 
@@ -36,7 +36,16 @@ pub struct CollectReport {
     pub waits_for: Vec<String>,
     pub snapshots_deleted: u64,
     pub packs_deleted: u64,
+    /// Size of the deleted packs.
     pub bytes_freed: u64,
+    /// Size of the packs that repacking wrote.
+    pub bytes_written: u64,
+    /// Whether the bucket keeps the deleted packs as old versions.
+    pub keeps_versions: bool,
+    /// Whether repacking was skipped because the store is full.
+    pub lacked_room: bool,
+    /// Packs that turned out to be damaged; other copies of their chunks were kept.
+    pub damaged: BTreeSet<PackName>,
     /// Wasteful packs whose needed part was rewritten.
     pub packs_repacked: u64,
     /// Packs that could not be deleted yet.
@@ -80,6 +89,16 @@ impl CollectReport {
             self.bytes_freed += size;
         }
         Ok(())
+    }
+
+    /// Records that a run would rewrite a pack of `size` bytes, of which `used` are needed.
+    pub fn foresee_repack(&mut self, size: u64, used: u64) {
+        self.packs_repacked += 1;
+        self.packs_deleted += 1;
+        self.bytes_freed += size;
+        self.bytes_written += used;
+        self.bytes_kept -= size.saturating_sub(used);
+        self.bytes_unused -= size.saturating_sub(used);
     }
 
     /// Records changes to segments.

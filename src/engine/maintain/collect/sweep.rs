@@ -120,6 +120,7 @@ pub struct Swept {
     pub deleted: u64,
     pub bytes: u64,
     pub left: u64,
+    pub keeps_versions: bool,
 }
 
 /// Deletes the packs `doomed` until `is_late`, and verifies that they are gone.
@@ -141,6 +142,9 @@ pub fn packs(
         swept.deleted += batch.len() as u64;
         swept.bytes += batch.iter().map(|meta| meta.size).sum::<u64>();
     }
-    swept.left = if there.is_empty() { 0 } else { stored()?.len() as u64 };
+    if let Some(first) = there.first() {
+        let (left, marker) = client.beside(stored, || client.deleted_at(&first.key));
+        (swept.left, swept.keeps_versions) = (left?.len() as u64, marker.is_some());
+    }
     Ok(swept)
 }
