@@ -73,8 +73,8 @@ impl Marked {
         Ok(found.iter().any(|place| stays(place) && self.trust.is_enough(place)))
     }
 
-    /// Before a copy of a needed chunk is deleted, reads the copies that stay, unless one is in a `fresh` pack.
-    /// If one is damaged, all are kept. Returns the damaged packs that no check has reported yet.
+    /// Reads the copies that stay before another copy of a chunk is deleted; `fresh` packs need no reading.
+    /// If all are damaged, keeps an intact copy. Returns the damaged packs that no check has reported yet.
     pub fn keep_intact_copies(
         &mut self,
         survey: &Survey,
@@ -100,19 +100,35 @@ impl Marked {
         let errors = parallel::try_map(threads, &blocks, |chunks| damage_in(survey, chunks, interrupt))?;
         let mut damaged = BTreeSet::new();
         for (chunks, error) in blocks.into_iter().zip(errors) {
-            match error {
-                None => continue,
+            let Some(error) = error else { continue };
+            for (id, place) in chunks {
                 // Another collector may have deleted the pack since it was listed.
-                Some(ReadError::Fetch { .. }) => {}
-                Some(_) => {
-                    damaged.extend(Some(chunks[0].1.pack).filter(|pack| !self.trust.doubted.contains(pack)))
+                let is_news =
+                    !matches!(error, ReadError::Fetch { .. }) && !self.trust.doubted.contains(&place.pack);
+                if self.keep_one_intact(survey, id, interrupt)? && is_news {
+                    damaged.insert(place.pack);
                 }
-            }
-            for (id, _) in chunks {
-                self.copies(id)?.iter().for_each(|place| need(&mut self.needed, place));
             }
         }
         Ok(damaged)
+    }
+
+    /// Returns true if a pack had to be kept because no other has an intact copy of the chunk.
+    fn keep_one_intact(
+        &mut self,
+        survey: &Survey,
+        id: &ChunkId,
+        interrupt: &Interrupt,
+    ) -> Result<bool, CollectError> {
+        let (staying, going): (Vec<_>, Vec<_>) =
+            self.copies(id)?.into_iter().partition(|place| self.needed.contains_key(&place.pack));
+        for place in staying.iter().chain(&going) {
+            if damage_in(survey, &[(*id, *place)], interrupt)?.is_none() {
+                need(&mut self.needed, place);
+                return Ok(going.contains(place));
+            }
+        }
+        Ok(false)
     }
 
     /// The stored copies of a needed chunk.
@@ -207,7 +223,7 @@ pub fn mark(
 }
 
 impl Walk<'_> {
-    /// Chooses the places of chunks that are in several packs. Returns the packs with a copy that was not chosen.
+    /// Chooses among the places of chunks in several packs. Returns the packs with a copy not chosen.
     fn choose(
         &self,
         trust: &Trust,
