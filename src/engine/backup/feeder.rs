@@ -201,6 +201,6 @@ fn file_read(now: Timestamp, size: u64) -> FileRead {
         chunks: ChunkList::default(),
         fault: None,
         has_changed: false,
-        has_grown: false,
+        has_unverified_growth: false,
     }
 }

@@ -54,7 +54,8 @@ pub struct FileRead {
     pub fault: Option<String>,
     /// Whether the file changed during the read, unless data was verifiably only appended.
     pub has_changed: bool,
-    pub has_grown: bool,
+    /// Whether the file grew, and no checksum shows whether the rest is unchanged.
+    pub has_unverified_growth: bool,
 }
 
 impl FileRead {
@@ -88,7 +89,7 @@ pub fn read_file(
     let is_mapped = is_recent && may_be_written(&file);
     let holes = find_holes(&file, &stat);
     let mut read_bytes = 0;
-    let mut checksum = (is_mapped || is_retry).then(|| Digest::new(CrcAlgorithm::Crc64Nvme));
+    let mut checksum = (is_recent || is_retry).then(|| Digest::new(CrcAlgorithm::Crc64Nvme));
     let mut count = |data: &[u8]| {
         checksum.iter_mut().for_each(|checksum| checksum.update(data));
         read_bytes += data.len() as u64;
@@ -137,7 +138,7 @@ pub fn read_file(
         chunks: ChunkList::default(),
         fault: fault.or(unreadable),
         has_changed,
-        has_grown,
+        has_unverified_growth: has_grown && !is_recent && !is_retry,
         stat,
     })
 }
@@ -257,7 +258,7 @@ mod tests {
         std::fs::write(&path, "hello").unwrap();
         let folder = Folder::new(DirHandle::open_root(dir.path()).unwrap(), &OpenFolders::within(64));
         let mut content = Vec::new();
-        let read = read_file(&folder, b"log", true, &mut |data| {
+        let read = read_file(&folder, b"log", false, &mut |data| {
             content.extend_from_slice(data);
             change(OpenOptions::new().append(true).open(&path).unwrap());
             true

@@ -27,6 +27,9 @@ const GROWN_FILE_BYTES: usize = 8 << 20;
 /// Maximum number of times to read a file that keeps changing.
 const READS_MAX: usize = 4;
 
+/// Maximum size of a large file that is retried once after a write in place. Covers systemd's journal files.
+const RETRIED_MAX_BYTES: u64 = 128 << 20;
+
 /// The entry that a result belongs to: the directory's number, and the index of the entry in it.
 pub type Slot = (u64, usize);
 
@@ -188,7 +191,8 @@ fn stream_file(
             !stopped.load(Ordering::Acquire)
         })?;
         reads += 1;
-        if file.is_torn(&read) || (read.has_grown && read.has_changed && reads == 1) {
+        let is_worth_retry = read.has_changed && reads == 1 && read.size <= RETRIED_MAX_BYTES;
+        if file.is_torn(&read) || read.has_unverified_growth || is_worth_retry {
             // Retry. Usually the file was only renamed or appended to, so little new data is stored.
             if reads < READS_MAX && !stopped.load(Ordering::Acquire) {
                 continue;

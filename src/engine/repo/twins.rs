@@ -156,19 +156,18 @@ fn lines(spans: &[Span]) -> HashMap<String, String> {
     let is_passing = spans.iter().filter(|span| span.is_single).count() >= PASSING_MIN;
     let mut lines: Vec<Line<'_>> = Vec::new();
     for span in spans {
+        let is_predecessor = |one: &Span| {
+            let is_silent = newest.saturating_sub(one.last.seconds) > REPLACED_AFTER_SECONDS;
+            one.last < span.first && (is_silent || (is_passing && one.is_single && span.is_single))
+        };
+        let matches = |one: &&Span| is_same(&one.machine, &span.machine);
+        let is_clone = |one: &&Span| {
+            parts(&one.machine).0 == parts(&span.machine).0 && !matches(one) && !is_predecessor(one)
+        };
         // An id without a hardware part matches every clone, but must not join two clones.
-        let is_own = |line: &Line<'_>| {
-            let mut related =
-                line.iter().filter(|one| parts(&one.machine).0 == parts(&span.machine).0).peekable();
-            related.peek().is_some() && related.all(|one| is_same(&one.machine, &span.machine))
-        };
+        let is_own = |line: &Line<'_>| line.iter().any(matches) && !line.iter().any(is_clone);
         let last = |at: &usize| lines[*at].iter().max_by_key(|one| one.last);
-        let is_replaced = |at: &usize| {
-            last(at).is_some_and(|last| {
-                let is_silent = newest.saturating_sub(last.last.seconds) > REPLACED_AFTER_SECONDS;
-                last.last < span.first && (is_silent || (is_passing && last.is_single && span.is_single))
-            })
-        };
+        let is_replaced = |at: &usize| last(at).is_some_and(|last| is_predecessor(last));
         let end = |at: &usize| last(at).map(|one| one.last);
         let before = || (0..lines.len()).filter(is_replaced).max_by_key(end);
         match lines.iter().position(is_own).or_else(before) {
@@ -211,6 +210,11 @@ mod tests {
         assert_eq!((&*names["aaaa1"], &*names["bbbb1"], &*names["cccc1"]), ("aaaa", "bbbb", "aaaa"));
         // A user's own backups on the same machine.
         assert!(lines(&[span("aaaa1.77", 1, 10), span("aaaa1", 5, 20)]).is_empty());
+    }
+
+    #[test]
+    fn new_hardware_is_no_clone_even_beside_backups_without_a_hardware_id() {
+        assert!(lines(&[span("aaaa1", 0, 90), span("aaaa1.77", 1, 10), span("aaaa1.88", 11, 90)]).is_empty());
     }
 
     #[test]
