@@ -1,6 +1,7 @@
 //! Errors that abort a check. Damage is reported as a finding, not as an error.
 
 use crate::base::error_kind::ErrorKind;
+use crate::repo::open::OpenError;
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::SnapshotError;
 use crate::store::error::StoreError;
@@ -14,6 +15,8 @@ pub enum CheckError {
     /// A read failed for a reason other than damage.
     #[error("the check cannot continue")]
     Read(#[source] ReadError),
+    #[error("packs were deleted during the check, and the new index cannot be loaded")]
+    Reload(#[source] Box<OpenError>),
     #[error("interrupted")]
     Interrupted,
 }
@@ -24,6 +27,7 @@ impl CheckError {
             CheckError::Store(error) => error.kind(),
             CheckError::Snapshot(error) => error.kind(),
             CheckError::Read(error) => error.kind(),
+            CheckError::Reload(error) => error.kind(),
             CheckError::Interrupted => ErrorKind::Interrupted,
         }
     }

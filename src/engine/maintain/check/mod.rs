@@ -27,7 +27,7 @@ use crate::base::ids::ChunkKind;
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::time::Timestamp;
 use crate::maintain::check::error::CheckError;
-use crate::maintain::check::objects::Listing;
+use crate::maintain::check::packs::Progress;
 use crate::maintain::check::places::Damage;
 use crate::maintain::check::report::{CheckReport, Findings, Readings};
 use crate::repo::read::IndexedRepository;
@@ -87,6 +87,24 @@ impl Checking<'_> {
 /// Checks the repository. Damage appears in the report; an error means that the check could not be
 /// completed, for example because the store is unreachable.
 pub fn check(checking: &Checking<'_>, options: &CheckOptions) -> Result<CheckReport, CheckError> {
+    let (mut progress, mut reloaded) = (Progress::default(), None);
+    loop {
+        let repository = reloaded.as_ref().unwrap_or(checking.repository);
+        if let Some(report) = check_once(&Checking { repository, ..*checking }, options, &mut progress)? {
+            return Ok(report);
+        }
+        let loaded = checking.repository.repository().clone().load_index();
+        reloaded = Some(loaded.map_err(|error| CheckError::Reload(Box::new(error)))?);
+    }
+}
+
+/// Makes one pass. Returns `None` if a listed pack has vanished: a concurrent prune may have moved its chunks
+/// to packs that only a newer index lists.
+fn check_once(
+    checking: &Checking<'_>,
+    options: &CheckOptions,
+    progress: &mut Progress,
+) -> Result<Option<CheckReport>, CheckError> {
     let mut findings = Findings::default();
     let mut damage = Damage::default();
     checking.monitor.event(Event::Stage("checking objects"));
@@ -97,14 +115,8 @@ pub fn check(checking: &Checking<'_>, options: &CheckOptions) -> Result<CheckRep
     objects::check_packs(checking, &listing, &mut findings, &mut damage);
     let mut verified = known_readings(checking, &mut findings);
     verified.retain(|pack| listing.packs.contains_key(pack));
-    let mut fresh = VerifiedPacks::default();
-    if options.is_shard {
-        read(checking, options, &listing, &mut findings, &mut damage, (&mut verified, &mut fresh))?;
-        let known = damage.known(checking.repository.damage(), &listing.packs);
-        let coverage = selection::measure(checking, options, &listing, &verified);
-        return Ok(findings.finish(known, Readings { coverage, verified, fresh }));
-    }
     let snapshots = match checking.repository.identities(ChunkKind::Meta) {
+        _ if options.is_shard => None,
         Ok(_) => {
             checking.monitor.event(Event::Stage("checking snapshots"));
             Some(chains::check_snapshots(checking, &published, &mut findings)?)
@@ -115,8 +127,21 @@ pub fn check(checking: &Checking<'_>, options: &CheckOptions) -> Result<CheckRep
             None
         }
     };
-    records::check_records(checking, options.read_data == ReadData::All, &mut findings)?;
-    read(checking, options, &listing, &mut findings, &mut damage, (&mut verified, &mut fresh))?;
+    if !options.is_shard {
+        records::check_records(checking, options.read_data == ReadData::All, &mut findings)?;
+    }
+    let vanished = progress.vanished.len();
+    let fresh =
+        packs::read_packs(checking, options, &listing, &mut findings, &mut damage, &verified, progress)?;
+    if progress.vanished.len() > vanished {
+        return Ok(None);
+    }
+    verified.extend(&fresh);
+    let coverage = selection::measure(checking, options, &listing, &verified);
+    let (known, readings) = (checking.repository.damage(), Readings { coverage, verified, fresh });
+    if options.is_shard {
+        return Ok(Some(findings.finish(damage.known(known, &listing.packs), readings)));
+    }
     packs::recall(checking, &listing, &mut findings, &mut damage);
     let used = match &snapshots {
         Some(snapshots) => {
@@ -137,12 +162,10 @@ pub fn check(checking: &Checking<'_>, options: &CheckOptions) -> Result<CheckRep
         may_mend,
         &mut findings,
     )?;
-    let known = checking.repository.damage();
     if used.is_some() {
         findings.settle(known, lacks_index);
     }
-    let coverage = selection::measure(checking, options, &listing, &verified);
-    Ok(findings.finish(damage.known(known, &listing.packs), Readings { coverage, verified, fresh }))
+    Ok(Some(findings.finish(damage.known(known, &listing.packs), readings)))
 }
 
 /// The packs that earlier checks have read completely.
@@ -152,24 +175,6 @@ fn known_readings(checking: &Checking<'_>, findings: &mut Findings) -> VerifiedP
         findings.remark(format!("{error}; every pack counts as never read"));
         VerifiedPacks::default()
     })
-}
-
-/// Reads the selected packs, and records them as verified.
-fn read(
-    checking: &Checking<'_>,
-    options: &CheckOptions,
-    listing: &Listing,
-    findings: &mut Findings,
-    damage: &mut Damage,
-    (verified, fresh): (&mut VerifiedPacks, &mut VerifiedPacks),
-) -> Result<(), CheckError> {
-    if options.read_data == ReadData::None {
-        return Ok(());
-    }
-    checking.monitor.event(Event::Stage("reading packs"));
-    *fresh = packs::read_packs(checking, options, listing, findings, damage, verified)?;
-    verified.extend(fresh);
-    Ok(())
 }
 
 #[cfg(test)]

@@ -25,7 +25,7 @@ use crate::maintain::check::places::Damage;
 use crate::maintain::check::report::Findings;
 use crate::maintain::check::rows::{self, Difference, Sums};
 use crate::maintain::check::vouch::Vouching;
-use crate::maintain::check::{CheckOptions, Checking, selection};
+use crate::maintain::check::{CheckOptions, Checking, ReadData, selection};
 use crate::pack::directory::{Block, Directory, TRAILER_BYTES, Trailer};
 use crate::pack::reader::pack_key;
 use crate::repo::damage::{WHOLE, part_of_block, part_of_chunk};
@@ -57,8 +57,28 @@ struct Read {
     bytes: u64,
     chunks: u64,
     faults: Vec<Fault>,
+    has_vanished: bool,
     /// The pack's own directory, if it can be read.
     directory: Option<Directory>,
+}
+
+/// The results that a check keeps when it starts over.
+#[derive(Default)]
+pub struct Progress {
+    /// Packs that were read without any finding, with their numbers of chunks.
+    intact: HashMap<PackName, u64>,
+    /// Packs that were listed, but gone when read.
+    pub vanished: BTreeSet<PackName>,
+}
+
+impl Progress {
+    fn note(&mut self, read: &Read) {
+        if read.has_vanished {
+            self.vanished.insert(read.pack);
+        } else if read.faults.is_empty() {
+            self.intact.insert(read.pack, read.chunks);
+        }
+    }
 }
 
 const LIES_ADVICE: &str = "readers work around that; if a key was stolen, remove it with `lifeboat key \
@@ -72,7 +92,12 @@ pub fn read_packs(
     findings: &mut Findings,
     damage: &mut Damage,
     verified: &VerifiedPacks,
+    progress: &mut Progress,
 ) -> Result<VerifiedPacks, CheckError> {
+    if options.read_data == ReadData::None {
+        return Ok(VerifiedPacks::default());
+    }
+    checking.monitor.event(Event::Stage("reading packs"));
     let mut chosen = selection::choose(checking, options, listing, verified);
     chosen.retain(|pack| damage.of_pack(&pack.name).is_none());
     let vouching = Vouching::new(checking);
@@ -86,7 +111,12 @@ pub fn read_packs(
     let bytes = chosen.iter().map(|pack| pack.sealed_len).fold(0, u64::saturating_add);
     checking.monitor.event(Event::Total { files: chosen.len() as u64, bytes });
     let sums = rows::index_sums(checking);
-    let results = Mutex::new((findings, damage, VerifiedPacks::default(), Ok(())));
+    let mut sound = VerifiedPacks::default();
+    for pack in chosen.extract_if(.., |pack| progress.intact.contains_key(&pack.name)) {
+        sound.add(pack.name, checking.now);
+        take(checking, Read { chunks: progress.intact[&pack.name], ..Read::of(&pack) }, findings, damage);
+    }
+    let results = Mutex::new((findings, damage, progress, sound, Ok(())));
     let budget = Budget::new(BUDGET_BYTES);
     parallel::for_each(
         checking.threads,
@@ -102,31 +132,34 @@ pub fn read_packs(
                 let _held = budget.take(pack.sealed_len.saturating_mul(2));
                 read_pack(checking, pack, &sums)
             });
-            let sound_directory = match &result {
-                Ok(read) if read.is_sound() => read.directory.as_ref(),
-                _ => None,
-            };
+            let sound_directory =
+                result.as_ref().ok().filter(|read| read.is_sound()).and_then(|read| read.directory.as_ref());
             if let Some(directory) = sound_directory {
                 vouching.add(checking, pack, directory);
             }
             let mut results = results.lock().unwrap_or_else(PoisonError::into_inner);
-            let (findings, damage, sound, outcome) = &mut *results;
+            let (findings, damage, progress, sound, outcome) = &mut *results;
             if sound_directory.is_some() {
                 sound.add(pack.name, checking.now);
             }
-            match result {
+            match result.inspect(|read| progress.note(read)) {
                 Ok(read) => take(checking, read, findings, damage),
                 Err(error) => *outcome = Err(error),
             }
             outcome.is_ok()
         },
     );
-    let (findings, _, sound, outcome) = results.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let (findings, .., sound, outcome) = results.into_inner().unwrap_or_else(PoisonError::into_inner);
     vouching.finish(checking, findings);
     outcome.map(|()| sound)
 }
 
 impl Read {
+    fn of(pack: &PackRow) -> Self {
+        let (pack, bytes) = (pack.name, pack.sealed_len);
+        Self { pack, bytes, chunks: 0, faults: Vec::new(), has_vanished: false, directory: None }
+    }
+
     /// True if every chunk of the pack is intact, even if the index disagrees.
     fn is_sound(&self) -> bool {
         self.faults.iter().all(|fault| matches!(fault, Fault::Index(_)))
@@ -242,8 +275,7 @@ enum Unread {
 }
 
 fn read_pack(checking: &Checking<'_>, pack: &PackRow, sums: &Sums) -> Result<Read, CheckError> {
-    let mut read =
-        Read { pack: pack.name, bytes: pack.sealed_len, chunks: 0, faults: Vec::new(), directory: None };
+    let mut read = Read::of(pack);
     let key = pack_key(&pack.name);
     checking.monitor.event(Event::Current(&key));
     let client = checking.repository.repository().client();
@@ -264,6 +296,7 @@ fn read_pack(checking: &Checking<'_>, pack: &PackRow, sums: &Sums) -> Result<Rea
     let plain = match opened {
         Ok(plain) => plain,
         Err(Unread::Store(error)) if error.kind() == ErrorKind::Damage || is_damage(&error) => {
+            read.has_vanished = matches!(error, StoreError::NotFound { .. });
             read.faults.push(whole("pack-missing", error.to_string()));
             return Ok(read);
         }

@@ -1,9 +1,10 @@
 //! The damage matrix: every kind of object with every kind of damage, and the expected findings.
 
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::ChunkKind;
+use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::maintain::check::fixture::{Fixture, SILENT, Spec, noise};
@@ -381,4 +382,32 @@ fn junk_objects_neither_hide_nor_block_the_damage_record() {
     let kept = damage::save(opened.repository(), &before, &known, "one", Timestamp::default()).unwrap();
     assert!(matches!(kept, Kept::InRepository), "{kept:?}");
     assert_eq!(damage::load(opened.repository()), known);
+}
+
+#[test]
+fn packs_that_replace_a_vanished_pack_are_read_and_no_pack_is_read_twice() {
+    struct Pruner(Mutex<(Fixture, Vec<String>)>);
+    impl Monitor for Pruner {
+        fn event(&self, event: Event<'_>) {
+            let Event::Current(key) = event else { return };
+            let (fixture, read) = &mut *self.0.lock().unwrap();
+            if key.starts_with("packs/") {
+                if read.is_empty() {
+                    fixture.backup("two", &spec(9));
+                    fixture.client.delete(&Key::new(key).unwrap()).unwrap();
+                }
+                read.push(key.into());
+            }
+        }
+    }
+    let fixture = repository();
+    let repository = &fixture.open();
+    let (monitor, interrupt) = (&Pruner(Mutex::new((fixture, Vec::new()))), &Interrupt::default());
+    let checking =
+        Checking { repository, monitor, interrupt, threads: 1, now: Timestamp::default(), is_past: false };
+    let report = check(&checking, &CheckOptions { read_data: ReadData::All, ..Default::default() }).unwrap();
+    let (fixture, read) = &*monitor.0.lock().unwrap();
+    let stored = fixture.keys("packs/").len();
+    assert_eq!((report.counts.packs_read, read.len()), (stored as u64, stored + 1));
+    assert!(report.findings.iter().any(|finding| finding.code == "pack-missing"), "{report:?}");
 }
