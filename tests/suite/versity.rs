@@ -13,11 +13,15 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use lifeboat::base::time::Clock as _;
 use lifeboat::store::Store;
 use lifeboat::store::client::Client;
 use lifeboat::store::contract::check_contract;
+use lifeboat::store::key::Key;
+use lifeboat::store::past;
 use lifeboat::store::probe::probe;
 use lifeboat::store::s3::{S3Store, options::S3Options};
+use lifeboat::sys::clock::SystemClock;
 
 const OWNER: (&str, &str) = ("owner-key", "owner-secret");
 
@@ -53,10 +57,14 @@ fn start(program: &Path) -> Gateway {
         let port = TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
         let data = dir.path().join(format!("data-{port}"));
         fs::create_dir(&data).unwrap();
+        let versions = data.with_extension("versions");
+        fs::create_dir(&versions).unwrap();
         let log = fs::File::create(dir.path().join("log")).unwrap();
         let mut command = Command::new(program);
         command.args(["--quiet", "--keep-alive", "--access", OWNER.0, "--secret", OWNER.1]);
-        command.args(["--port", &format!("127.0.0.1:{port}"), "posix"]).arg(&data);
+        command
+            .args(["--port", &format!("127.0.0.1:{port}"), "posix", "--versioning-dir"])
+            .args([&versions, &data]);
         command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log);
         let mut child = command.spawn().unwrap();
         let deadline = Instant::now() + Duration::from_secs(30);
@@ -101,4 +109,21 @@ fn the_contract_holds_on_a_gateway() {
     if lacks.is_empty() {
         check_contract(|| Arc::new(store(&gateway, "")) as Arc<dyn Store>);
     }
+}
+
+#[test]
+fn a_gateway_shows_the_retention_and_the_past_of_a_deleted_object() {
+    // The contract test reports a missing gateway.
+    let Some(program) = find() else { return };
+    let gateway = start(&program);
+    let client = Client::new(Arc::new(store(&gateway, "&lock=governance&lock-for=10d"))).unwrap();
+    let (key, vault) = (Key::new("packs/00/a").unwrap(), client.store().vault().unwrap());
+    client.create(&key, "data".into()).unwrap();
+    assert!(client.finish(vault.retention(&key, None)).unwrap().is_some());
+    let then = SystemClock.now();
+    // Listings have whole seconds.
+    thread::sleep(Duration::from_millis(1100));
+    client.delete(&key).unwrap();
+    let versions = client.finish(vault.versions("packs/")).unwrap();
+    assert!(past::at(&versions, then).is_some(), "{versions:?}");
 }

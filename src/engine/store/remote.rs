@@ -52,6 +52,8 @@ const READ_BACKS_MAX: u32 = 8;
 const SLOWEST_BYTES_PER_SECOND: u64 = 64 << 10;
 /// Cap on the size used to calculate a read's time limit.
 const READ_MAX_BYTES: u64 = 64 << 20;
+/// Minimum size of the pieces in which a range is read under a download limit.
+const PIECE_MIN_BYTES: u64 = 256 << 10;
 /// Time limit multiplier for listings, which take many requests.
 const LISTING_FACTOR: u32 = 10;
 /// Time limit per attempt until the store first answers. The first response is always small.
@@ -79,6 +81,8 @@ struct Task {
     action: Action,
     key: String,
     sent_bytes: u64,
+    /// Bytes charged to the download limit in advance, so that concurrent reads take turns.
+    expected_bytes: u64,
     limit: Duration,
 }
 
@@ -117,7 +121,7 @@ impl RemoteStore {
         let factor = if action == Action::List { LISTING_FACTOR } else { 1 };
         let for_bytes = Duration::from_secs(bytes / SLOWEST_BYTES_PER_SECOND);
         let limit = self.tuning.attempt_limit.saturating_mul(factor).saturating_add(for_bytes);
-        Task { action, key: key.to_string(), sent_bytes: 0, limit }
+        Task { action, key: key.to_string(), sent_bytes: 0, expected_bytes: 0, limit }
     }
 
     /// A read task. `bytes` is unverified, so it is capped when calculating the time limit.
@@ -147,7 +151,7 @@ impl RemoteStore {
             upload.take(task.sent_bytes).await;
         }
         if let Some(download) = &self.download {
-            download.take(0).await;
+            download.take(task.expected_bytes).await;
         }
         let connection = self.connections.enter().await;
         let limit = tries.limit(task);
@@ -185,6 +189,34 @@ impl RemoteStore {
                 }
             }
         }))
+    }
+
+    /// Reads `range` with `read`. Under a download limit, each request fetches one second's worth.
+    fn read_range<'a>(
+        &'a self,
+        key: &'a Key,
+        range: Range<u64>,
+        read: impl Fn(Range<u64>) -> StoreFuture<'a, Bytes> + Copy + Send + 'a,
+    ) -> StoreFuture<'a, Bytes> {
+        let fetch = move |piece: Range<u64>| {
+            let expected_bytes = piece.end.saturating_sub(piece.start);
+            let task = Task { expected_bytes, ..self.reading(Action::GetRange, key, expected_bytes) };
+            self.repeat(task, nothing, move || read(piece.clone()))
+        };
+        let step = self.tuning.download_bytes_per_second.map_or(u64::MAX, |rate| rate.max(PIECE_MIN_BYTES));
+        if range.end.saturating_sub(range.start) <= step {
+            return fetch(range);
+        }
+        Box::pin(async move {
+            let (mut body, mut at) = (Vec::new(), range.start);
+            while at < range.end {
+                let end = range.end.min(at.saturating_add(step));
+                let piece = fetch(at..end);
+                body.extend_from_slice(&piece.await?);
+                at = end;
+            }
+            Ok(body.into())
+        })
     }
 
     /// Runs `work`, and notifies the user if the store's first answer is slow to arrive.
@@ -389,9 +421,9 @@ impl Store for RemoteStore {
 
     /// Treats a response of the wrong length as truncated in transit, and retries.
     fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
-        let wanted = range.end.saturating_sub(range.start);
-        self.repeat(self.reading(Action::GetRange, key, wanted), length, move || {
-            let reading = self.inner.get_range(key, range.clone());
+        self.read_range(key, range, move |range| {
+            let wanted = range.end.saturating_sub(range.start);
+            let reading = self.inner.get_range(key, range);
             Box::pin(async move {
                 let got = reading.await?;
                 if got.len() as u64 == wanted {

@@ -296,3 +296,13 @@ fn uploads_take_as_long_as_the_limit_says_and_downloads_are_paid_for_by_the_next
     client.get_range(&key("a"), 0..500).unwrap();
     assert_eq!(clock.now(), Duration::from_secs(3));
 }
+
+#[test]
+fn a_single_long_range_keeps_to_the_download_limit() {
+    let tuning = Tuning { download_bytes_per_second: Some(1 << 20), ..Tuning::default() };
+    let World { client, clock, .. } = world_with(FaultPlan::new(1), tuning);
+    let body: Bytes = (0..5 << 20).map(|at| (at % 251) as u8).collect();
+    client.create(&key("a"), body.clone()).unwrap();
+    assert!(client.get_range(&key("a"), 7..5 << 20).unwrap() == body[7..]);
+    assert_eq!(clock.now(), Duration::from_secs(4));
+}

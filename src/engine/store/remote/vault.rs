@@ -43,9 +43,8 @@ impl Vault for RemoteStore {
         id: &'a VersionId,
         range: Range<u64>,
     ) -> StoreFuture<'a, Bytes> {
-        let task = self.reading(Action::GetRange, key, range.end.saturating_sub(range.start));
-        self.repeat(task, length, move || {
-            on(&*self.inner, |vault| vault.get_version_range(key, id, range.clone()))
+        self.read_range(key, range, move |range| {
+            on(&*self.inner, |vault| vault.get_version_range(key, id, range))
         })
     }
 

@@ -4,6 +4,7 @@ use std::cmp::Reverse;
 use std::ops::Range;
 use std::sync::PoisonError;
 
+use aws_sdk_s3::config::http::HttpResponse;
 use aws_sdk_s3::primitives::{DateTime, DateTimeFormat};
 use aws_sdk_s3::types::{
     BucketVersioningStatus, EncodingType, ObjectLockEnabled, ObjectLockMode, ObjectLockRetention,
@@ -150,6 +151,10 @@ impl S3Store {
             }
             pages.turn(place.as_deref(), found.len()).map_err(|why| errors::unsound(asked, why))?;
         }
+        let now = self.clock.now();
+        for version in &mut found {
+            version.modified = time_in(&version.id, now).unwrap_or(version.modified);
+        }
         newest_first(&mut found);
         Ok(found)
     }
@@ -161,8 +166,21 @@ impl S3Store {
     ) -> Result<Option<Retention>, StoreError> {
         let request = request!(self, get_object_retention, key).set_version_id(id.map(|id| id.0.clone()));
         let asked = self.asked(key.as_str(), "look at the retention of");
-        let answer = match self.answer(asked, request.send()).await {
-            Ok(answer) => answer,
+        let sent = async {
+            match request.send().await {
+                Err(error) if error.raw_response().is_some_and(has_wrong_root) => Ok(None),
+                answer => answer.map(Some),
+            }
+        };
+        let answer = match self.answer(asked, sent).await {
+            Ok(Some(answer)) => answer,
+            Ok(None) => {
+                let request = request!(self, head_object, key).set_version_id(id.map(|id| id.0.clone()));
+                let head = self.answer(asked, request.send()).await?;
+                let mode = head.object_lock_mode().and_then(|mode| LockMode::parse(mode.as_str()));
+                let until = head.object_lock_retain_until_date().map(timestamp);
+                return Ok(mode.zip(until).map(|(mode, until)| Retention { mode, until }));
+            }
             Err(StoreError::Service { code, .. }) if NO_RETENTION.contains(&&*code) => return Ok(None),
             Err(error) => return Err(error),
         };
@@ -216,6 +234,26 @@ impl S3Store {
             _ => denied,
         }
     }
+}
+
+/// True for a retention as Versity's gateway sends it, with a root element that the SDK rejects.
+fn has_wrong_root(response: &HttpResponse) -> bool {
+    let body = String::from_utf8_lossy(response.body().bytes().unwrap_or_default());
+    response.status().is_success() && body.contains("<ObjectLockRetention")
+}
+
+/// The creation time in a version id that is a ULID (<https://github.com/ulid/spec>).
+///
+/// Versity's gateway uses such ids, and lists wrong dates: an old version has the time when it was replaced,
+/// and a delete marker has the time of the object that it hides.
+fn time_in(id: &VersionId, now: Timestamp) -> Option<Timestamp> {
+    const DIGITS: &str = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
+    const YEAR_2023_SECONDS: i64 = 1_672_531_200;
+    let digits: Vec<usize> = id.0.chars().map(|digit| DIGITS.find(digit)).collect::<Option<_>>()?;
+    let millis = digits.iter().take(10).fold(0, |sum, digit| sum * 32 + *digit as i64);
+    let time = Timestamp { seconds: millis / 1000, nanos: (millis % 1000) as u32 * 1_000_000 };
+    // An id that only resembles a ULID gives an implausible time.
+    (digits.len() == 26 && (YEAR_2023_SECONDS..now.seconds + 86_400).contains(&time.seconds)).then_some(time)
 }
 
 /// Sorts by key, and the versions of each key newest first.
