@@ -346,3 +346,25 @@ fn a_local_time_that_occurs_twice_means_the_first() {
         assert!(listed.stdout.contains(utc), "{listed:?}");
     }
 }
+
+#[test]
+fn forget_refuses_a_host_option_that_would_have_no_effect() {
+    let world = World::new();
+    world.json(&["backup", "identity", "--host", "web", "--json"]);
+    for (host, what, status) in
+        [("typo", "--keep-last=1", 2), ("db", "latest", 2), ("web", "--keep-last=1", 0)]
+    {
+        assert_eq!(world.run(&["forget", "--host", host, what]).status, Some(status), "{host}");
+    }
+}
+
+#[test]
+fn protect_reports_the_protection_that_is_in_force() {
+    let world = World::new();
+    world.json(&["backup", "identity", "--json"]);
+    world.json(&["protect", "latest", "--json"]);
+    assert_eq!(
+        world.run(&["protect", "latest", "--until", "2100-01-01"]).stdout,
+        "1 snapshot is protected\n"
+    );
+}

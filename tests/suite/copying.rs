@@ -424,3 +424,16 @@ fn wrong_clocks_mislead_neither_copies_nor_rewritten_snapshots_nor_a_protection(
     world.json(&["protect", "latest~1", "--until", "2100-01-01", "--json"]);
     assert!(run_at("+30000d", &["forget", "--keep-last", "1"]).contains("nothing to forget"));
 }
+
+#[test]
+fn a_rewrite_names_the_hard_links_that_keep_a_removed_file() {
+    let world = World::new();
+    fs::create_dir_all(world.path("source/private")).unwrap();
+    fs::write(world.path("source/private/key"), "secret").unwrap();
+    fs::hard_link(world.path("source/private/key"), world.path("source/alias")).unwrap();
+    world.json(&["backup", "source", "--json"]);
+    let both = world.run(&["rewrite", "--all", "-n", "-e", "private", "-e", "alias"]);
+    assert!(!both.stderr.contains("hard link"), "{both:?}");
+    let one = world.run(&["rewrite", "--all", "-e", "private"]);
+    assert!(one.stderr.contains("source/alias is a hard link"), "{one:?}");
+}

@@ -1,5 +1,7 @@
 //! `lifeboat protect`: protects snapshots from being forgotten.
 
+use std::collections::BTreeMap;
+
 use crate::base::role::Role;
 use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::choosing::{FilterArgs, select};
@@ -49,20 +51,31 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         New { deed: Deed::Protect, snapshots: snapshots.clone(), until: args.until, undoes: Vec::new() }
     };
     decide(client, keyring, new, SystemClock.now())?;
-    if let Some(until) = args.until {
-        let ends = Decisions::read(client, keyring)?.protected(until);
-        for id in snapshots.iter().filter(|id| ends.contains_key(id)) {
-            context
-                .output
-                .warning(&format!("{} is already protected for longer; --release ends that", id.short()));
+    let longer = match args.until {
+        Some(until) => Decisions::read(client, keyring)?.protected(until),
+        None => Default::default(),
+    };
+    let mut ends: BTreeMap<Option<Timestamp>, u64> = BTreeMap::new();
+    for id in &snapshots {
+        *ends.entry(longer.get(id).copied().unwrap_or(args.until)).or_default() += 1;
+        if longer.contains_key(id) {
+            context.output.warning(&format!(
+                "{} is already protected for longer; to shorten the protection, use --release first",
+                id.short()
+            ));
         }
     }
-    let count = format::counted(snapshots.len() as u64, "snapshot is", "snapshots are");
-    let (schema, protected, until) = ("lifeboat.protect/1", !args.release, args.until);
-    context.output.report(&object! { schema, snapshots, protected, until }, || match until {
-        _ if args.release => format!("{count} no longer protected\n"),
-        Some(until) => format!("{count} protected until {}\n", format::timestamp(until)),
-        None => format!("{count} protected\n"),
+    let line = |(end, count): (&Option<Timestamp>, &u64)| {
+        let count = format::counted(*count, "snapshot is", "snapshots are");
+        match end {
+            _ if args.release => format!("{count} no longer protected\n"),
+            Some(end) => format!("{count} protected until {}\n", format::timestamp(*end)),
+            None => format!("{count} protected\n"),
+        }
+    };
+    let (schema, protected, until) = ("lifeboat.protect/1", !args.release, ends.keys().find_map(|end| *end));
+    context.output.report(&object! { schema, snapshots, protected, until }, || {
+        ends.iter().map(line).collect::<String>()
     })?;
     Ok(replicas::ended(context, client))
 }

@@ -17,7 +17,7 @@ use crate::browse::reading::Reading;
 use crate::cli::browsing::remember_met;
 use crate::cli::choosing::FilterArgs;
 use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
+use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
 use crate::cli::values::{OwnerMap, SnapshotPath, Words, one_of, parse_owner_map, parse_snapshot_path};
 use crate::cli::warm_up::ColdArgs;
@@ -27,7 +27,7 @@ use crate::repo::author;
 use crate::repo::snapshot::Snapshot;
 use crate::restore::execute::execute;
 use crate::restore::options::{Distrust, Overwrite, OwnerMode, OwnerPolicy, RestoreOptions, Selection};
-use crate::restore::owners::has_accounts;
+use crate::restore::owners::{Resolver, has_accounts};
 use crate::restore::plan::plan;
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::sys::process;
@@ -209,6 +209,10 @@ pub struct TrustArgs {
 
 /// Runs the command, and sends notifications about the result.
 pub fn run(args: &Args, context: &Context) -> CommandResult {
+    if Resolver::new(&owner_policy(&args.owners)).needs_root() {
+        return Err(Failure::usage("only root can restore files for another user or group")
+            .hint("run as root, or leave out --map-user and --map-group"));
+    }
     if args.dry_run {
         return restore(args, context);
     }
@@ -288,9 +292,8 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     Ok(summary.kind().or(mixed).map_or(Outcome::Done, Outcome::Told))
 }
 
-fn options(args: &Args, state_dir: PathBuf, snapshot: &Snapshot) -> RestoreOptions {
+fn owner_policy(owners: &OwnerArgs) -> OwnerPolicy {
     let pairs = |maps: &[OwnerMap]| maps.iter().map(|map| (map.from.clone(), map.to.clone())).collect();
-    let owners = &args.owners;
     let mode = if owners.no_owner {
         OwnerMode::None
     } else if owners.numeric_owner {
@@ -298,6 +301,10 @@ fn options(args: &Args, state_dir: PathBuf, snapshot: &Snapshot) -> RestoreOptio
     } else {
         OwnerMode::ByName
     };
+    OwnerPolicy { mode, users: pairs(&owners.map_user), groups: pairs(&owners.map_group) }
+}
+
+fn options(args: &Args, state_dir: PathBuf, snapshot: &Snapshot) -> RestoreOptions {
     // In place, a path is restored to its original location; otherwise it becomes the target.
     let path = args.snapshot.path.as_ref().map(|path| path.as_os_str().as_bytes().to_vec());
     let (subpath, paths) = if args.in_place { (None, path.into_iter().collect()) } else { (path, vec![]) };
@@ -311,9 +318,9 @@ fn options(args: &Args, state_dir: PathBuf, snapshot: &Snapshot) -> RestoreOptio
         overwrite: args.overwrite,
         delete: args.delete,
         verify: args.verify,
-        owners: OwnerPolicy { mode, users: pairs(&owners.map_user), groups: pairs(&owners.map_group) },
+        owners: owner_policy(&args.owners),
         untrusted: if args.trust.untrusted { Distrust::Asked } else { Distrust::No },
-        xattrs: !owners.no_xattrs,
+        xattrs: !args.owners.no_xattrs,
         resume: !args.no_resume,
         sync: true,
         ..RestoreOptions::new(args.target.clone().unwrap_or_else(|| PathBuf::from("/")), state_dir)

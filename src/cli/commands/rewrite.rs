@@ -34,7 +34,7 @@ const SHOWN: usize = 10;
 /// host, job and times but a new id, and then the old one is forgotten. A snapshot without a match is not
 /// changed. The names of the files are removed as well. Only a hash of each name is kept, so that a restore
 /// with --delete does not delete the file. If the exclude patterns of a backup contain the name of a file,
-/// that name stays.
+/// that name stays. Copies of a file stay too, and so do its other hard links; a warning names the links.
 ///
 /// The data itself stays in the repository, and holders of a restorer's key can read it there, until
 /// `lifeboat prune --max-unused 0%` has run; a plain `prune` keeps it if it is stored together with data that
@@ -128,6 +128,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let mut rows = Vec::new();
     let result = rewrite_each(args, &mut rewriter, &chosen, &mut rows);
     let unmatched_patterns = rewriter.unmatched();
+    let result = result.and_then(|()| rewriter.remaining_links(&chosen));
     // Even after a failure, the snapshots rewritten so far replace their originals.
     let finished = rewriter.finish();
     opened.finish();
@@ -138,7 +139,15 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     } else if !context.output.json {
         tell(context, &document)?;
     }
-    result?;
+    let links = result?;
+    for path in links.iter().take(SHOWN) {
+        context.output.warning(&format!(
+            "{path} is a hard link to an excluded file and keeps its contents; exclude this path too"
+        ));
+    }
+    if links.len() > SHOWN {
+        context.output.warning(&format!("{} such hard links remain in total", links.len()));
+    }
     finished?;
     outcome(context, args, &document, repository.client())
 }

@@ -4,7 +4,7 @@
 //! leaves both, and the same command then finds the new ones and forgets the old. Contents are not read, so a
 //! maintainer's key is enough.
 
-use std::collections::HashMap;
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::vec::IntoIter;
 
 use crate::backup::error::BackupError;
@@ -74,6 +74,11 @@ fn reduced(mut counts: Statistics, removed: &Removed) -> Statistics {
     counts
 }
 
+/// Identifies a hard-linked file by its inode and contents; `None` for empty files and other entries.
+fn link_key(entry: &Entry) -> Option<[u8; 16]> {
+    entry.hardlink.filter(|_| entry.size > 0).map(|(_, inode)| entry.chunks.key(&inode.to_le_bytes()))
+}
+
 /// The result for a snapshot.
 #[derive(Clone, Debug)]
 pub struct Rewritten {
@@ -103,6 +108,8 @@ pub struct Rewriter<'a> {
     /// Results for processed directories, keyed by path and chunks. Snapshots share most directories.
     seen: HashMap<[u8; 16], Option<Box<Changed>>>,
     replaced: Vec<SnapshotId>,
+    /// The [`link_key`] of every removed file that has one.
+    removed_links: HashSet<[u8; 16]>,
 }
 
 impl<'a> Rewriter<'a> {
@@ -118,12 +125,49 @@ impl<'a> Rewriter<'a> {
         let filter = Filter::new(options)?;
         let (rules, seen, replaced) = (filter.of_stored(), HashMap::new(), Vec::new());
         let target = Target::new(reading.repository.repository().clone(), context);
-        Ok(Self { reading, context, snapshots, target, changes, filter, rules, seen, replaced })
+        let removed_links = HashSet::new();
+        Ok(Self {
+            reading,
+            context,
+            snapshots,
+            target,
+            changes,
+            filter,
+            rules,
+            seen,
+            replaced,
+            removed_links,
+        })
     }
 
     /// Patterns that have not matched anything so far.
     pub fn unmatched(&self) -> Vec<String> {
         self.filter.unmatched()
+    }
+
+    /// The paths in `snapshots` that no pattern matches, but that are hard links to removed files.
+    pub fn remaining_links(&self, snapshots: &[Snapshot]) -> Result<BTreeSet<String>, RemakeError> {
+        let (mut found, mut seen) = (BTreeSet::new(), HashSet::new());
+        if self.removed_links.is_empty() {
+            return Ok(found);
+        }
+        // The rewrite itself has reported unreadable trees.
+        let mut open: Vec<_> = snapshots.iter().flat_map(root_of).map(|root| (Vec::new(), root)).collect();
+        while let Some((dir, list)) = open.pop() {
+            self.reading.check()?;
+            for entry in self.reading.repository.read_tree(&list).unwrap_or_default() {
+                let path = [&dir[..], b"/", &entry.name].concat();
+                if self.rules.judge_unseen(&path, Some(entry.kind)).is_some() {
+                    continue;
+                }
+                if entry.kind == EntryKind::Dir && seen.insert(entry.chunks.key(&path)) {
+                    open.push((path, entry.chunks));
+                } else if link_key(&entry).is_some_and(|key| self.removed_links.contains(&key)) {
+                    found.insert(show(&path));
+                }
+            }
+        }
+        Ok(found)
     }
 
     /// Applies the changes to `old`, but writes nothing.
@@ -281,12 +325,13 @@ impl<'a> Rewriter<'a> {
         }
     }
 
-    /// Counts the files and bytes in `entry`, skipping unreadable directories.
-    fn tally(&self, entry: &Entry) -> Result<(u64, u64), RemakeError> {
+    /// Counts the files and bytes in `entry`, skipping unreadable directories, and notes hard links.
+    fn tally(&mut self, entry: &Entry) -> Result<(u64, u64), RemakeError> {
         let (mut files, mut bytes) = (0, 0);
         let mut open = vec![entry.clone()];
         while let Some(entry) = open.pop() {
             self.reading.check()?;
+            self.removed_links.extend(link_key(&entry));
             match entry.kind {
                 EntryKind::File => (files, bytes) = (files + 1, bytes + entry.size),
                 EntryKind::Dir => {

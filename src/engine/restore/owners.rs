@@ -37,6 +37,16 @@ impl Resolver {
         check("group", &self.policy.groups, &|name| self.names.gid_of(name))
     }
 
+    /// True if the policy maps files to another user or group, but this process cannot change owners.
+    pub fn needs_root(&self) -> bool {
+        let (uid, gid) = process::own_ids();
+        let is_own_user = |to: &str| to.parse().ok().or_else(|| self.names.uid_of(to)) == Some(uid);
+        let is_own_group = |to: &str| to.parse().ok().or_else(|| self.names.gid_of(to)) == Some(gid);
+        !self.may_give
+            && (self.policy.users.iter().any(|(_, to)| !is_own_user(to))
+                || self.policy.groups.iter().any(|(_, to)| !is_own_group(to)))
+    }
+
     /// True if owners are restored at all.
     pub fn gives(&self) -> bool {
         self.may_give && self.policy.mode != OwnerMode::None
@@ -127,6 +137,17 @@ mod tests {
         assert_eq!(resolver.resolve(&owner(1234, None)).0, Some(0));
         assert_eq!(resolver.resolve(&owner(1234, Some("alice"))).0, Some(77));
         assert_eq!(resolver.resolve(&owner(5, None)).0, Some(5));
+    }
+
+    #[test]
+    fn only_mapping_to_another_user_needs_root() {
+        let own = process::own_ids().0;
+        for (to, may_give, needs_root) in
+            [(own, false, false), (own + 1, false, true), (own + 1, true, false)]
+        {
+            let resolver = Resolver { may_give, ..resolver(OwnerMode::ByName, &[("a", &to.to_string())]) };
+            assert_eq!(resolver.needs_root(), needs_root);
+        }
     }
 
     #[test]

@@ -70,6 +70,10 @@ pub fn wanted<'a>(args: &Args, context: &'a Context) -> Result<Wanted<'a>, Failu
                 )
                 .hint("leave out either the snapshots or the policy"));
             }
+            if !args.host.is_empty() {
+                return Err(Failure::usage("--host applies to policies, not to named snapshots")
+                    .hint("put the host in the snapshot's name, as in latest@HOST"));
+            }
             Ok(Wanted::Snapshots)
         }
         count if count == args.names.len() => {
@@ -121,6 +125,7 @@ pub fn plan(
     }
     let listed = snapshot::list(repository.client(), repository.keyring())?;
     let readable: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
+    check_hosts(&args.host, &readable)?;
     let tags: BTreeSet<String> = readable.iter().flat_map(|snapshot| snapshot.tags.clone()).collect();
     let clock = clock::ahead(now, readable.iter().map(|snapshot| snapshot.time));
     let (mut plans, mut skipped) = (Vec::new(), BTreeSet::new());
@@ -171,6 +176,15 @@ pub fn plan(
         ));
     }
     Ok(plans)
+}
+
+/// Refuses a host without snapshots, because a mistyped name would silently disable retention.
+fn check_hosts(asked: &[String], snapshots: &[snapshot::Snapshot]) -> Result<(), Failure> {
+    match asked.iter().find(|host| !snapshots.iter().any(|one| one.host == **host)) {
+        Some(host) => Err(Failure::usage(format!("there is no readable snapshot of host {host}"))
+            .hint("`lifeboat snapshots` shows the hosts")),
+        None => Ok(()),
+    }
 }
 
 /// True if the job's configured policy applies to `group`. Another machine may have a job of the same name
