@@ -21,7 +21,7 @@ impl Notifier<'_> {
         self.escalate()?;
         let mut delivered = self.deliver(until.saturating_sub(self.clock.elapsed()))?;
         // If nobody in a step could be reached, escalate to the next step at once.
-        if self.escalate()? > 0 {
+        while self.escalate()? > 0 {
             let more = self.deliver(until.saturating_sub(self.clock.elapsed()))?;
             delivered.delivered += more.delivered;
             delivered.failed += more.failed;

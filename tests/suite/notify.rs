@@ -776,3 +776,18 @@ fn a_refused_alert_fails_the_command_and_does_not_suppress_the_next() {
         assert_eq!((sent.status, hook.seen().len()), (Some(status), seen), "{sent:?}");
     }
 }
+
+#[test]
+fn an_escalation_passes_every_unreachable_member_at_once() {
+    let (dead, alive) = (Hook::start(), Hook::start());
+    dead.say(400);
+    let world = world(&format!(
+        "[channel.dead]\ntype = 'webhook'\nurl = '{}'\n[channel.alive]\ntype = 'webhook'\nurl = '{}'\n\
+         [contact.a]\nchannels = 'dead'\n[contact.b]\nchannels = 'dead'\n[contact.c]\nchannels = 'alive'\n\
+         [group.team]\nmembers = ['a', 'b', 'c']\non_call = true\n",
+        dead.url(),
+        alive.url()
+    ));
+    let sent = run(&world, &["notify", "send", "--to", "team", "--outcome", "failed", "--title", "x"]);
+    assert_eq!((sent.status, alive.seen().len()), (Some(3), 1), "{sent:?}");
+}
