@@ -8,16 +8,17 @@ use crate::base::monitor::{Interrupt, Monitor};
 use crate::base::time::Clock;
 use crate::drill::error::DrillError;
 use crate::drill::record::{Rehearsal, Tested, Verdict};
+use crate::drill::rehearse::database_of;
 use crate::plan::apply::Operator;
 use crate::plan::artefact::Plan;
 use crate::plan::build::{self, build};
 use crate::plan::error::PlanError;
 use crate::plan::file::check::check;
 use crate::plan::file::model::{PlanFile, TargetKind};
-use crate::repo::attachment::KIND_DATABASE;
+use crate::repo::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::choose::{host_of, series};
 use crate::repo::read::IndexedRepository;
-use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::{self, Snapshot};
 use crate::restore::options::Sample;
 use crate::sys::process;
 
@@ -139,11 +140,19 @@ pub fn note_gaps(snapshot: &Snapshot, rehearsal: &mut Rehearsal) {
     for source in &snapshot.missing {
         rehearsal.find(Verdict::Partial, FILES, source, "the backup could not reach this source");
     }
-    for one in &snapshot.attachments {
-        if let Some(fault) = &one.fault {
-            let check = format!("{} {}", one.kind, one.name);
-            rehearsal.find(Verdict::Partial, &check, &one.name, format!("the backup is incomplete: {fault}"));
-        }
+    snapshot.attachments.iter().for_each(|one| note_incomplete(one, rehearsal));
+}
+
+/// Records the data that the backup left out of `attachment`. The finding belongs to the backup rather than
+/// to the database, because loading the dump again would not help.
+pub fn note_incomplete(attachment: &Attachment, rehearsal: &mut Rehearsal) {
+    for gap in attachment.fault.iter().chain(&attachment.omissions) {
+        rehearsal.find(
+            Verdict::Partial,
+            "backup",
+            &attachment.name,
+            format!("the backup is incomplete: {gap}"),
+        );
     }
 }
 
@@ -170,8 +179,16 @@ pub fn of_plan(
     let name = file.name.clone();
     let plan = built(context, file, source, number)?;
     let mut rehearsal = Rehearsal { name, plan: hash(source), ..Rehearsal::default() };
+    let repository = context.indexed.repository();
     for pinned in &plan.content.snapshots {
         rehearsal.snapshots.push(Tested { id: pinned.id, host: pinned.host.clone(), time: pinned.time });
+        let found = snapshot::find(repository.client(), repository.keyring(), &pinned.id.to_string());
+        let steps = plan.content.steps.iter().filter(|step| step.snapshot == pinned.id);
+        for one in found.map_err(PlanError::Snapshot)?.attachments {
+            if one.kind == KIND_DATABASE && steps.clone().any(|step| database_of(step) == Some(&one.name)) {
+                note_incomplete(&one, &mut rehearsal);
+            }
+        }
     }
     Ok(Prepared { rehearsal, plan: Some(plan) })
 }

@@ -771,6 +771,8 @@ fn a_dump_that_fails_is_no_dump() {
     assert_eq!(partial.status, Some(3), "{partial:?}");
     let report: serde_json::Value = serde_json::from_str(&partial.stdout).unwrap();
     assert!(report["attachments"][0]["fault"].as_str().unwrap().contains("signal 9"), "{report}");
+    let drill = run(&world, &["drill"]);
+    assert!(drill.status == Some(3) && format!("{drill:?}").contains("signal 9"), "{drill:?}");
     let nothing = run(&world, &["database", "restore", "latest"]);
     assert_eq!(nothing.status, Some(2), "{nothing:?}");
     assert!(nothing.stderr.contains("dump is incomplete"), "{nothing:?}");

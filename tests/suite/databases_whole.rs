@@ -59,6 +59,14 @@ fn templates_and_settings_of_a_postgres_server_come_back_and_what_cannot_is_name
     let partial = run(&world, &["backup", "db"]);
     assert_eq!(partial.status, Some(3), "{partial:?}");
     assert!(partial.stderr.contains("no connections to them: archive2025"), "{partial:?}");
+    let plan = PLAN.replace("running-system", "sandbox").replace("'/'", "'/nowhere'");
+    std::fs::write(world.path("plan.toml"), plan).unwrap();
+    let of_plan = crate::plan_runs::can_confine().then_some(&["drill", "plan.toml"][..]);
+    let confirm = format!("--confirm={}", this_machine());
+    for words in [&["drill"][..], &["rescue", "--target", "new", &confirm]].into_iter().chain(of_plan) {
+        let told = run(&world, words);
+        assert!(told.status == Some(3) && format!("{told:?}").contains("archive2025"), "{told:?}");
+    }
 
     // An existing role is not changed, unless it has no settings.
     let other = |sql: &str| pg_ask(&two.dir, "postgres", sql);
@@ -66,7 +74,7 @@ fn templates_and_settings_of_a_postgres_server_come_back_and_what_cannot_is_name
     let to = format!("postgres@{}", text(&two.dir));
     let restore = ["database", "restore", "latest", "main", "--to", &to, "--replace"];
     let kept = run(&world, &restore);
-    assert_eq!(kept.status, Some(3), "{kept:?}");
+    assert!(kept.status == Some(3) && kept.stderr.contains("archive2025"), "{kept:?}");
     assert!(kept.stderr.contains("the role app exists already, and keeps what it has"), "{kept:?}");
     assert!(kept.stderr.contains(" CREATEDB ") && !kept.stderr.contains("SCRAM"), "{kept:?}");
     other("ALTER ROLE app CREATEDB");

@@ -6,9 +6,9 @@ use std::collections::BTreeMap;
 use std::slice;
 
 use crate::base::time::Timestamp;
-use crate::drill::prepare::{FILES, name_of, of_nothing};
+use crate::drill::prepare::{FILES, name_of, note_incomplete, of_nothing};
 use crate::drill::record::{Rehearsal, Tested, Verdict};
-use crate::repo::attachment::Attachment;
+use crate::repo::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::choose::{Shelf, series};
 use crate::repo::snapshot::Snapshot;
 use crate::text::format;
@@ -113,6 +113,10 @@ impl<'a> Job<'a> {
         }
         for (what, why) in &self.lost {
             rehearsal.find(Verdict::Partial, FILES, what, format!("no snapshot has all of it: {why}"));
+        }
+        let attachments = self.parts.iter().flat_map(|part| &part.attachments);
+        for dump in attachments.filter(|one| one.kind == KIND_DATABASE) {
+            note_incomplete(dump, &mut rehearsal);
         }
         for (name, why) in &self.clashes {
             let check = format!("database {name}");

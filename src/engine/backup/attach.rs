@@ -69,6 +69,7 @@ pub fn store(
             base: attachment.path.clone(),
             top: &mut top,
             files: Vec::new(),
+            omissions: Vec::new(),
             fatal: None,
         };
         let result = contributor.contribute(&mut attachment, &mut tray);
@@ -76,6 +77,7 @@ pub fn store(
             return Err(fatal);
         }
         attachment.files = tray.files;
+        attachment.omissions = tray.omissions;
         if interrupt.is_set() {
             return Err(BackupError::Interrupted);
         }
@@ -115,6 +117,7 @@ struct Tray<'t, 'f, 'w> {
     base: String,
     top: &'t mut Folder,
     files: Vec<AttachedFile>,
+    omissions: Vec<String>,
     fatal: Option<BackupError>,
 }
 
@@ -161,6 +164,7 @@ impl Sink for Tray<'_, '_, '_> {
 
     fn lack(&mut self, text: &str) {
         self.notes.fault(self.base.as_bytes(), text);
+        self.omissions.push(text.to_owned());
     }
 
     fn is_interrupted(&self) -> bool {

@@ -49,6 +49,9 @@ pub struct Attachment {
     /// Why the attachment is incomplete, if it is.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub fault: Option<String>,
+    /// Data left out of an otherwise usable attachment, as reported to [`Sink::lack`].
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub omissions: Vec<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -38,8 +38,8 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
     let choice = (wanted, args.to.is_none());
     let snapshot = choosing::choose_dump(context, &reading, &name, &args.filter, choice)?;
     let attachment = chosen(&snapshot, dump)?;
-    if let Some(fault) = &attachment.fault {
-        context.output.warn(&format!("the dump of {} is incomplete: {fault}", attachment.name));
+    for gap in attachment.fault.iter().chain(&attachment.omissions) {
+        context.output.warn(&escape::lines(&format!("the dump of {} is incomplete: {gap}", attachment.name)));
     }
     caveats::of(attachment).for_each(|text| context.output.warn(&escape::text(text)));
     let (manifest, unread) = match manifest_of(&reading, &snapshot, attachment) {
