@@ -169,7 +169,8 @@ impl Context {
         }
     }
 
-    fn named_repository(&self) -> Result<Option<String>, Failure> {
+    /// The value of `--repo`, or else of `LIFEBOAT_REPO`.
+    pub fn named_repository(&self) -> Result<Option<String>, Failure> {
         let named = match &self.global.repo {
             Some(url) if url.is_empty() => return Err(Failure::usage("--repo is empty")),
             Some(url) => Some(url.clone()),

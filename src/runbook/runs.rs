@@ -59,6 +59,11 @@ impl Runs {
         self.dir(run).join("inbox")
     }
 
+    /// The file that names the repository last chosen for a run on this machine, if any was.
+    pub fn repository_file(&self, run: &str) -> PathBuf {
+        self.dir(run).join("repository")
+    }
+
     pub fn ids(&self) -> Vec<String> {
         let entries = std::fs::read_dir(&self.dir).into_iter().flatten().flatten();
         let is_run = |name: &String| self.journal(name).exists();

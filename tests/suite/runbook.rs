@@ -179,6 +179,8 @@ fn the_starters_lint_dry_run_and_run_in_a_sandbox() {
         let status = site.attend(&mut child);
         let output = child.wait_with_output().unwrap();
         assert_eq!(status, Some(0), "{name}: {}", String::from_utf8_lossy(&output.stderr));
+        let report = site.json(&["runbook", "report", "latest", "--json"]);
+        assert_eq!(report["rto_met"], true, "{report}");
     }
     assert!(crate::world::files_below(&site.path("t1")).is_empty(), "a drill restores nothing for good");
     let told = site.told();
@@ -679,4 +681,45 @@ fn steps_use_the_repository_of_the_command_line() {
     site.write("r", "[[step]]\nid = 'save'\nkind = 'backup'\njobs = ['home']\n");
     fs::rename(site.path("repo"), site.path("offsite")).unwrap();
     site.ok(&["runbook", "run", "r", "--repo", "offsite", "--limit-upload", "1G", "--connections", "2"]);
+}
+
+#[test]
+fn a_resumed_run_changes_its_repository_only_on_request() {
+    let site = Site::new();
+    site.write("r", &step_if("bad", "false", ""));
+    site.run(&["runbook", "run", "r", "--repo", "./offsite/"]);
+    let first = site.path("offsite").display().to_string();
+    for (before, next) in [(first.as_str(), first.as_str()), (&first, "main"), ("main", "main")] {
+        let bare = site.run(&["runbook", "resume"]);
+        assert!(bare.status == Some(2) && bare.stderr.contains(&format!("--repo {before},")), "{bare:?}");
+        let named = site.run(&["runbook", "resume", "--repo", next]);
+        assert_eq!((named.status, named.stderr.contains("so far")), (Some(1), before != next), "{named:?}");
+    }
+}
+
+#[test]
+fn a_recovery_that_was_not_carried_out_is_not_reported_as_one() {
+    let good = step_if("good", "true", "phase = 'recovery'");
+    let bad = |more: &str| step_if("bad", "false", &format!("phase = 'reconstitution'\n{more}"));
+    let load = "[[step]]\nid = 'load'\nkind = 'database'\nsnapshot = 'latest'\nphase = 'recovery'\n";
+    let site = Site::new();
+    let config = site.path("etc/lifeboat.toml");
+    let dump = "[[job.home.database]]\nname = 'db'\nengine = 'command'\nprogram = ['echo', 'x']\n\
+                restore = ['cat']\n";
+    fs::write(&config, fs::read_to_string(&config).unwrap() + dump).unwrap();
+    site.ok(&["backup", "home"]);
+    for (name, steps, gap) in [
+        ("unreached", format!("{good}{}{load}", bad("")), Some("bad failed")),
+        ("undone", format!("{good}{}", bad("on_failure = 'rollback'")), Some("bad failed")),
+        ("skipped", format!("{load}drill = 'skip'\n"), Some("load was skipped")),
+        ("dry", load.to_owned(), Some("load loaded nothing")),
+        ("needless", format!("{load}when = \"run.mode != 'drill'\"\n"), None),
+    ] {
+        site.write(name, &steps);
+        let run = site.run(&["runbook", "run", name, "--mode", "drill"]);
+        assert_ne!(run.status, Some(2), "{run:?}");
+        let report = site.ok(&["runbook", "report", "latest"]).stdout;
+        assert_eq!(report.contains("Recovered"), gap.is_some(), "{report}");
+        assert!(gap.is_none_or(|gap| report.contains(gap) && report.contains("NO: see")), "{report}");
+    }
 }

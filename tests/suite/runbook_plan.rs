@@ -250,7 +250,8 @@ fn a_plan_in_doubt_is_decided_by_hand_and_the_run_takes_that() {
     }
     let (site, flag, slow) = waiting_site();
     let text = fs::read_to_string(site.path("rebuild.toml")).unwrap();
-    fs::write(site.path("rebuild.toml"), text.replace("repeat = true\n", "")).unwrap();
+    let last = "[component.last]\nkind = 'command'\nneeds = 'slow'\nrto = '1h'\nrun = 'true'\n";
+    fs::write(site.path("rebuild.toml"), text.replace("repeat = true\n", "") + last).unwrap();
     let mut child = site.spawn(&["runbook", "run", "plan"]);
     wait_for(&slow);
     let state = site.state().unwrap();
@@ -264,6 +265,8 @@ fn a_plan_in_doubt_is_decided_by_hand_and_the_run_takes_that() {
     let asked = site.run(&["runbook", "resume", "latest"]);
     assert_eq!(asked.status, Some(1), "{asked:?}");
     assert!(asked.stderr.contains("slow/run") && asked.stderr.contains("--assume-done"), "{asked:?}");
+    let waiting = site.run(&["plan", "apply", &plan, "--json"]);
+    assert!(waiting.stdout.contains(r#""verdicts":[]"#), "the objective can still be met: {waiting:?}");
     fs::write(&flag, "").unwrap();
     site.ok(&["plan", "apply", &plan, "--repeat", "slow"]);
     site.ok(&["runbook", "resume", "latest"]);

@@ -474,9 +474,12 @@ impl<'a> Session<'a> {
             });
             (seconds, seconds)
         });
-        let fell_short = |id: &&String| {
-            self.past.incomplete.contains(*id)
-                || matches!(self.progress.endings.get(*id), Some(Ending::Failed(_) | Ending::Skipped(_)))
+        let endings = &self.progress.endings;
+        let fell_short = |id: &&String| match endings.get(*id) {
+            Some(Ending::Failed(_)) => true,
+            // Without a failure, the step is only held up by one that waits for the user.
+            Some(Ending::Skipped(_)) => endings.values().any(|one| matches!(one, Ending::Failed(_))),
+            _ => self.past.incomplete.contains(*id),
         };
         verdicts.retain_mut(|verdict| {
             let ids = steps_of(verdict.component.as_ref());

@@ -11,7 +11,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::hex;
 use crate::base::time::Timestamp;
 use crate::runbook::model::{Phase, Runbook};
-use crate::runbook::record::{Record, RunEnd, StepEnd};
+use crate::runbook::record::{Mode, Record, RunEnd, StepEnd};
 use crate::runbook::runs::Read;
 use crate::runbook::state::{Progress, RunState, SKIPPED_IN_DRILL, StepState, between};
 
@@ -187,6 +187,11 @@ fn is_omitted(step: &StepState) -> bool {
     step.is_blocked() || (restores && step.error.as_deref() == Some(SKIPPED_IN_DRILL))
 }
 
+/// Whether a drill reduced this recovery step to a dry run, whose time says nothing about the objective.
+fn is_dry_run(state: &RunState, step: &StepState) -> bool {
+    state.header.mode == Mode::Drill && step.kind == "database" && step.phase == Phase::Recovery.as_str()
+}
+
 /// The time until the last recovery step ended. `None` if any of them failed (even in part), was omitted or
 /// was never reached, or if the run was rolled back.
 fn recovered(state: &RunState, runbook: Option<&Runbook>) -> Option<Duration> {
@@ -197,6 +202,7 @@ fn recovered(state: &RunState, runbook: Option<&Runbook>) -> Option<Duration> {
     });
     let of_recovery = state.steps.values().filter(|step| step.phase == Phase::Recovery.as_str());
     let is_whole = |step: &StepState| match step.progress {
+        Progress::Ended(StepEnd::Done) if is_dry_run(state, step) => false,
         Progress::Ended(StepEnd::Done) => step.status != Some(i64::from(ErrorKind::Partial.exit_status())),
         Progress::Ended(StepEnd::Skipped) => !is_omitted(step),
         _ => false,
@@ -239,6 +245,9 @@ fn gaps(read: &Read, rto: Option<Duration>, recovered: Option<Duration>) -> Vec<
             Progress::Ended(StepEnd::Done) if shortfall(step).is_some() => {
                 gaps.push(format!("step {path} fell short: {}", shortfall(step).unwrap_or_default()));
             }
+            Progress::Ended(StepEnd::Done) if is_dry_run(state, step) => gaps.push(format!(
+                "step {path} loaded nothing, because this is a drill; `lifeboat drill` tests the dump"
+            )),
             Progress::Ended(_) if step.attempts > 1 => {
                 gaps.push(format!("step {path} took {} attempts", step.attempts));
             }

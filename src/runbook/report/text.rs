@@ -141,7 +141,11 @@ fn facts(report: &Report) -> Vec<(String, String)> {
             format!("{}{}", seconds(recovered), against.unwrap_or_default()),
         ));
     }
-    if report.recovered_seconds.is_none() && report.steps.iter().any(|one| one.phase == "recovery") {
+    // After a false alarm, `when` skips every recovery step, and there is no recovery to judge.
+    let was_needed = report.steps.iter().filter(|one| one.phase == "recovery").any(|one| {
+        one.attempts > 0 || report.gaps.iter().any(|gap| gap.starts_with(&format!("step {} ", one.step)))
+    });
+    if report.recovered_seconds.is_none() && was_needed {
         let answer = if report.gaps.is_empty() { "NO" } else { "NO: see the gaps" };
         facts.push(("Recovered".to_owned(), answer.to_owned()));
     }

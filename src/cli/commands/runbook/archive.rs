@@ -12,7 +12,47 @@ use crate::runbook::evidence::Archive;
 use crate::runbook::record::{Header, Record};
 use crate::runbook::runs::Runs;
 use crate::sys::clock::SystemClock;
+use crate::sys::file::{absolute, atomic_write, read_bounded};
 use crate::text::escape;
+
+const LOCATION_MAX_BYTES: u64 = 64 << 10;
+
+/// The repository of `--repo` or `LIFEBOAT_REPO`, in a form that is valid in any working directory.
+fn named_repository(context: &Context) -> Result<Option<String>, Failure> {
+    let Some(named) = context.named_repository()? else { return Ok(None) };
+    let is_path = !named.contains("://") && !context.settings()?.repository.contains_key(&named);
+    Ok(Some(if is_path {
+        absolute(named).components().as_path().to_string_lossy().into_owned()
+    } else {
+        named
+    }))
+}
+
+/// Records the repository that the steps of `run` are about to use, for [`expect_same_repository`].
+pub fn remember_repository(context: &Context, runs: &Runs, run: &str) -> Result<(), Failure> {
+    let Some(named) = named_repository(context)? else { return Ok(()) };
+    Ok(atomic_write(&runs.repository_file(run), named.as_bytes())?)
+}
+
+/// Refuses to resume `run` with another repository, unless `--repo` asks for that.
+pub fn expect_same_repository(context: &Context, runs: &Runs, run: &str) -> Result<(), Failure> {
+    let before = match read_bounded(&runs.repository_file(run), LOCATION_MAX_BYTES) {
+        Err(error) if error.io_kind() == std::io::ErrorKind::NotFound => return Ok(()),
+        read => String::from_utf8_lossy(&read?).into_owned(),
+    };
+    let used = format!("run {run} has used the repository {before} so far");
+    match named_repository(context)? {
+        Some(now) if now == before => Ok(()),
+        Some(now) if context.global.repo.is_some() => {
+            context.output.warn(&escape::text(&format!("warning: {used}; the remaining steps use {now}")));
+            Ok(())
+        }
+        _ => Err(Failure::usage(used).hint(format!(
+            "add --repo {}, or name another repository to switch to it",
+            escape::shell(&before)
+        ))),
+    }
+}
 
 /// Opens the repository, if there is one that opens without asking for a passphrase.
 pub fn archive(context: &Context, role: Role) -> Result<Option<Archive>, Failure> {

@@ -9,7 +9,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
 use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::announce::{self, Announcer};
-use crate::cli::commands::runbook::archive::{archive_of_run, claim, passed_over_here};
+use crate::cli::commands::runbook::archive::{archive_of_run, claim, passed_over_here, remember_repository};
 use crate::cli::commands::runbook::args::{GoingArgs, RunArgs};
 use crate::cli::commands::runbook::library::dir;
 use crate::cli::commands::runbook::prepare::{dry_run, inputs};
@@ -99,6 +99,7 @@ pub fn go(
 ) -> CommandResult {
     let interrupt = context.interrupt()?;
     let (run, runbook) = (state.header.run.clone(), state.header.runbook.clone());
+    remember_repository(context, runs, &run)?;
     let services = CliServices::open(context, runs)?;
     let activity = announce::activity(context, &state);
     notifying::begun(context, &activity);

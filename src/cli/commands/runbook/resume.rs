@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
-use crate::cli::commands::runbook::archive::{archive, archive_of_run, claim};
+use crate::cli::commands::runbook::archive::{archive, archive_of_run, claim, expect_same_repository};
 use crate::cli::commands::runbook::args::{DirArgs, ResumeArgs};
 use crate::cli::commands::runbook::begin::{go, operator};
 use crate::cli::commands::runbook::library::dir;
@@ -44,6 +44,9 @@ pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
         })?,
     };
     let read = runs.read(&run)?;
+    if read.state.end.is_none() {
+        expect_same_repository(context, &runs, &run)?;
+    }
     let now = SystemClock.now();
     let opened = runs.resume(&run, &by, &notifying::host(context), now)?;
     let header = Header { operator: by.clone(), host: notifying::host(context), ..read.state.header };
