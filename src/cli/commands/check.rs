@@ -195,7 +195,7 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     let comparison =
         if args.replicas { Some(status::compare(context, client, args.read_data)?) } else { None };
     let notes = replicas::warn(context, client, None);
-    // Repairs made during the check are no longer damage, but still worth reporting.
+    // Anything repaired during the check no longer counts as damage, but is still worth reporting.
     report.remarks.extend(notes.into_iter().filter(|_| context.output.json));
     let away = replicas::unreachable(client);
     if context.output.json {

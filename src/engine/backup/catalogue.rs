@@ -31,7 +31,7 @@ const RECORD_HEADER_BYTES: usize = 28;
 const INDEX_ROW_BYTES: usize = 24;
 /// Maximum bytes of records kept in memory after being read; most are needed only once.
 const RESIDENT_MAX_BYTES: usize = 4 << 20;
-/// Bytes at the very end: number of records 8, length of the description 8, checksum 32.
+/// Footer size: record count (8 bytes), description length (8 bytes), checksum (32 bytes).
 const FOOTER_BYTES: usize = 48;
 /// Bytes of an entry before its name: the key ([`StatKey::encode`]), name length 2, line length 4, and a flag
 /// byte that is set if the next backup may copy the line.

@@ -17,7 +17,7 @@ pub struct FilterOptions {
     pub exclude: Vec<String>,
     /// Patterns that ignore case.
     pub iexclude: Vec<String>,
-    /// Files with one pattern per line, and their contents.
+    /// The path and contents of each exclude file (one pattern per line).
     pub exclude_files: Vec<(PathBuf, String)>,
     /// Skip the contents of directories with a valid `CACHEDIR.TAG`.
     pub exclude_caches: bool,

@@ -199,7 +199,7 @@ enum Place {
     Moved(u64),
 }
 
-/// Whether `file` has exactly these holes, which then contain only zeros.
+/// Whether `wanted` is empty or matches the holes in `file`, which proves that those ranges are zeros.
 pub fn has_holes(file: &File, stat: &Stat, wanted: &[Hole]) -> bool {
     if wanted.is_empty() {
         return true;

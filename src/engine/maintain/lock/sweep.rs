@@ -24,7 +24,7 @@ pub struct Hidden {
     pub key: Key,
     /// Versions that were hidden long ago, oldest first, with their sizes.
     pub versions: Vec<(VersionId, u64)>,
-    /// Markers to delete afterwards, oldest first; empty if another version stays below them.
+    /// Delete markers to remove afterwards, oldest first; empty if an older version would reappear.
     pub markers: Vec<VersionId>,
 }
 
