@@ -46,9 +46,8 @@ keys! {
             => #[arg(long, value_name = "ZONE", value_parser = parse_time_zone)],
         /// Forget at most this share of a job's snapshots at once, the youngest first; 25% if not given.
         ///
-        /// Forget at most this percentage of a job's snapshots per run, newest first (default: 25%). The
-        /// limit stops a flood of new snapshots from displacing the older ones overnight. It is never lower
-        /// than ten snapshots.
+        /// The limit stops a flood of new snapshots from displacing the older ones overnight. It is never
+        /// lower than ten snapshots.
         max_forget: Option<f64> => #[arg(long, value_name = "P%", value_parser = parse_percent)],
     }
 }

@@ -1,9 +1,9 @@
 //! Sessions: the writer's part of the lock-free protocol.
 //!
 //! A session reads the newest epoch record, and then relies on the index, except for condemned or doomed
-//! packs. It stores packs, then segments, then its snapshot, which contains the record's number. Then it
-//! reads the newest record again: if a garbage collection has invalidated the backup, it is not acknowledged
-//! and starts over. The session record only makes collectors wait; safety does not depend on it.
+//! packs. It stores packs, then segments, then its snapshot, which contains the record's number. Finally it
+//! rereads the newest record: a backup that garbage collection has invalidated restarts instead of reporting
+//! success. A separate session record makes collectors wait, but safety does not depend on it.
 
 use std::sync::{Mutex, PoisonError};
 
