@@ -524,14 +524,34 @@ fn retention_covers_other_hosts_only_if_the_configuration_names_them() {
 }
 
 #[test]
+fn a_maintainer_without_retention_hosts_raises_an_alarm() {
+    let (world, hook) = (scheduled(), Hook::start());
+    let (file, text) = (world.path("lifeboat.toml"), telling(&world, &hook));
+    fs::write(&file, &text).unwrap();
+    fs::write(world.path("web1.pass"), "correct horse battery").unwrap();
+    said(&world, "key add --role writer --host web1 --new-passphrase-file web1.pass", 0);
+    said(&world, "backup home --host other", 0);
+    said(&world, "forget home --dry-run", 3);
+    said(&world, "backup home", 0);
+    said(&world, "schedule run forget-main", 0);
+    said(&world, "backup home --host web1 --passphrase-file web1.pass", 0);
+    said(&world, "schedule run forget-main", 3);
+    assert!(hook.subjects().last().unwrap().contains("skips other hosts"));
+    fs::write(&file, text.replace("retention =", "retention_hosts = 'web1'\nretention =")).unwrap();
+    said(&world, "schedule run forget-main", 0);
+    assert!(hook.subjects().last().unwrap().contains("covers the configured hosts"));
+}
+
+#[test]
 fn an_invalid_configuration_raises_an_alarm_that_ends_when_it_is_fixed() {
     let (world, hook) = (scheduled(), Hook::start());
     let (file, text) = (world.path("lifeboat.toml"), telling(&world, &hook));
     fs::write(&file, &text).unwrap();
     install(&world);
-    fs::write(&file, text.replace("sources", "sourcs")).unwrap();
+    fs::write(&file, text.replace("sources", "pasword = 'hunter2'\nsources")).unwrap();
     said(&world, "schedule run backup-home", 2);
     assert!(format!("{:?}", hook.seen()).contains("lifeboat config check"));
+    assert!(!format!("{:?}", hook.seen()).contains("hunter2"));
     fs::write(&file, text).unwrap();
     said(&world, "schedule run backup-home", 0);
     assert_eq!(hook.seen().len(), 2, "{:?}", hook.seen());
@@ -539,6 +559,9 @@ fn an_invalid_configuration_raises_an_alarm_that_ends_when_it_is_fixed() {
     fs::create_dir(world.path("source")).unwrap();
     said(&world, "backup home", 3);
     assert!(format!("{:?}", hook.seen()).contains("source: it is empty"));
+    assert!(said(&world, "backup home", 3).contains(".keep"));
+    fs::write(world.path("source/.keep"), "").unwrap();
+    said(&world, "backup home", 0);
 }
 
 #[test]
@@ -574,6 +597,7 @@ fn monitors_report_a_moved_program_and_a_disabled_timer() {
         $0 schedule install; $0 watch --once; touch no-is-enabled
         $0 monitor nagios home | grep 'will not start'
         if $0 watch --once; then exit 1; fi
+        $0 schedule install 2>&1 | grep 'started the timers'
         touch no-show; inactive 0";
     let run = without_scheduler(&world.sandbox, script);
     assert_eq!(run.status, Some(0), "{run:?}");

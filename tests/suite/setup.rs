@@ -297,6 +297,9 @@ fn the_schedule_and_the_kit_get_the_s3_settings_of_the_shell() {
         "printf cron > /proc/$$/comm
         setup() {{ AWS_ENDPOINT_URL={endpoint} AWS_REGION=x {owner} \
             $0 setup data --repo {url} --new-passphrase-file kit.pass --yes; }}
+        mkdir .aws; printf '[default]\\ncredential_process = false' > .aws/config
+        setup 2>&1 | grep 'scheduled runs cannot open'; test ! -e .aws/credentials
+        rm -r .aws; $0 schedule remove
         setup; setup; $0 schedule run backup-files; $0 kit test --passphrase-file kit.pass
         test $(stat -c %a .aws/credentials) = 600
         $0 kit create; {other} $0 kit create 2>&1 | grep 'current S3 access key'

@@ -1,6 +1,7 @@
 //! `lifeboat forget`: decides which snapshots are no longer needed.
 
 mod plan;
+mod skipped;
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -88,7 +89,7 @@ fn parse_simulation(text: &str) -> Result<Duration, String> {
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let wanted = wanted(args, context);
     let job = if let Ok(Wanted::Jobs(jobs)) = &wanted { jobs.first().map(|(_, job)| *job) } else { None };
-    let repository =
+    let (repository, is_complete) =
         wanted.and_then(|wanted| forget(args, context, &wanted, job)).inspect_err(|failure| {
             // Report the prune that would have followed as failed too.
             if args.prune
@@ -98,30 +99,43 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
                 notifying::ended(context, &Activity::of_repository("prune", &choice), &Err(failure.clone()));
             }
         })?;
-    if args.prune {
-        return prune::run_in(context, job, &repository);
-    }
-    Ok(if args.acts() { replicas::ended(context, repository.client()) } else { Outcome::Done })
+    let outcome = if args.prune {
+        prune::run_in(context, job, &repository)?
+    } else if args.acts() {
+        replicas::ended(context, repository.client())
+    } else {
+        Outcome::Done
+    };
+    Ok(if matches!(outcome, Outcome::Done) && !is_complete {
+        Outcome::Told(ErrorKind::Partial)
+    } else {
+        outcome
+    })
 }
 
 impl Args {
+    fn follows_configuration(&self) -> bool {
+        self.host.is_empty() && self.policy.policy().is_empty()
+    }
+
     fn acts(&self) -> bool {
         !self.dry_run && self.simulate.is_none()
     }
 }
 
+/// Returns the repository, and false if a job needs `retention_hosts`.
 fn forget(
     args: &Args,
     context: &Context,
     wanted: &Wanted<'_>,
     job: Option<&JobSettings>,
-) -> Result<Repository, Failure> {
+) -> Result<(Repository, bool), Failure> {
     let repository = opening::changing(context, job, Role::Maintainer, "forgetting snapshots")?;
     let (client, keyring) = (repository.client(), repository.keyring());
     let now = SystemClock.now();
     let visibility = Visibility::read(client, keyring)?;
     let protected: HashSet<_> = visibility.decisions.protected(now).into_keys().collect();
-    let groups: Vec<GroupPlan> = plan(args, wanted, &repository, &protected, now, context)?;
+    let (groups, skipped) = plan(args, wanted, &repository, &protected, now, context)?;
     let forgotten: Vec<_> = groups.iter().flat_map(GroupPlan::forgotten).collect();
     if args.acts() && !forgotten.is_empty() {
         let new = New { deed: Deed::Forget, snapshots: forgotten.clone(), until: None, undoes: Vec::new() };
@@ -133,7 +147,15 @@ fn forget(
         }
     }
     show(context, &groups, forgotten.len(), args)?;
-    Ok(repository)
+    let mut is_complete = true;
+    if let Wanted::Jobs(jobs) = wanted
+        && args.follows_configuration()
+    {
+        for job in jobs {
+            is_complete &= skipped::report(*job, &groups, &skipped, args.acts(), context)?;
+        }
+    }
+    Ok((repository, is_complete))
 }
 
 #[derive(Serialize)]

@@ -14,6 +14,7 @@ use crate::cli::notifying;
 use crate::cli::values::{parse_duration, parse_host};
 use crate::health::monitor::nagios::{Limits, State, check, line};
 use crate::health::monitor::{dashboard, prometheus, serve, zabbix};
+use crate::health::record::Records;
 use crate::notify::channel::percent;
 use crate::sys::file::atomic_write_with;
 use crate::sys::http::{HttpClient, HttpOptions, HttpRequest};
@@ -176,8 +177,13 @@ fn nagios(args: &NagiosArgs, context: &Context) -> CommandResult {
     // Report an error as UNKNOWN: it says nothing about the backups.
     let (state, mut text) =
         checked.unwrap_or_else(|failure| (State::Unknown, line(State::Unknown, failure.message())));
-    if state == State::Unknown && !context.environment.is_root {
-        text.push_str("; run this check as the user that runs the backups, for example with `sudo -H`");
+    let has_records = || context.state_dir().is_ok_and(|state| !Records::open(&state).list().is_empty());
+    if state != State::Ok && !context.environment.is_root && !has_records() {
+        let end = text.find(" |").unwrap_or(text.len());
+        text.insert_str(
+            end,
+            "; run this check as the user that runs the backups, for example with `sudo -H`",
+        );
     }
     context.output.text(&format!("{text}\n"))?;
     // These kinds are chosen only for their exit statuses, 1 to 3, which Nagios interprets its own way.

@@ -207,7 +207,7 @@ pub fn watch(context: &Context) -> Option<Problem> {
     let (inactive, active) = inactive_and_active(context)?;
     let text = advice(&format!("The task {INACTIVE}."), "lifeboat schedule install");
     inactive.iter().for_each(|task| notifying::tell(context, &activity(task), How::Failed, &text));
-    active.iter().for_each(|task| notifying::resolve(context, &activity(task), None));
+    active.iter().for_each(|task| resolve(task, context));
     problem(INACTIVE, &inactive)
 }
 
@@ -238,6 +238,11 @@ fn activity(task: &Task) -> Activity {
     Activity { job, repository, ..Activity::begin("schedule", &task.name) }
 }
 
+/// Ends the alarm for a task that could not start. The title must not suggest that the task has run.
+fn resolve(task: &Task, context: &Context) {
+    notifying::resolve(context, &Activity { says: Some("is active again".into()), ..activity(task) }, None);
+}
+
 /// Runs one scheduled task: checks whether it should run now, and replaces this process with its command.
 pub fn run_task(name: &str, context: &Context) -> CommandResult {
     let found = tasks(context).and_then(|tasks| {
@@ -253,12 +258,17 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
         } else if last_valid::load(context).is_some() {
             let task = tasks(context).unwrap_or_default().into_iter().find(|task| task.name == name);
             let activity = task.as_ref().map_or_else(|| Activity::begin("schedule", name), activity);
-            let text = advice(failure.message(), "lifeboat config check");
+            // The remaining lines quote the configuration, which may contain passwords.
+            let text = advice(failure.message().lines().next().unwrap_or_default(), "lifeboat config check");
             notifying::tell(context, &activity, How::Failed, &text);
         }
     })?;
     last_valid::save(context);
-    notifying::resolve(context, &activity(&task), None);
+    // A task that was started by hand may still have a stopped timer.
+    let state = Place::new(&PlaceArgs::default(), context).and_then(|place| place.state(&task, context));
+    if !matches!(state, Ok("inactive")) {
+        resolve(&task, context);
+    }
     let named = JobSettings { repository: Some(task.repository.clone()), ..JobSettings::default() };
     let choice = context.repository(Some(&named))?;
     if name != WATCH

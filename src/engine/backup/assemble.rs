@@ -344,7 +344,8 @@ impl<'c> Assembler<'_, '_, 'c> {
         } else {
             return;
         };
-        self.context.notes.lose(path, &format!("{what}; {ADVICE}"));
+        let spool = "If the directory is often empty, put a file such as .keep in it";
+        self.context.notes.lose(path, &format!("{what}; {ADVICE}. {spool}"));
         scanned.doubt = Some(what);
     }
 

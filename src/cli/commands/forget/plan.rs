@@ -107,7 +107,8 @@ impl GroupPlan {
     }
 }
 
-/// Decides which of the snapshots in `wanted` to keep and which to forget.
+/// Decides which of the snapshots in `wanted` to keep and which to forget. Also returns the groups that
+/// were skipped because they belong to other machines.
 pub fn plan(
     args: &Args,
     wanted: &Wanted<'_>,
@@ -115,15 +116,15 @@ pub fn plan(
     protected: &HashSet<SnapshotId>,
     now: Timestamp,
     context: &Context,
-) -> Result<Vec<GroupPlan>, Failure> {
+) -> Result<(Vec<GroupPlan>, Vec<Group>), Failure> {
     if matches!(wanted, Wanted::Snapshots) {
-        return named(args, repository, protected, now);
+        return Ok((named(args, repository, protected, now)?, Vec::new()));
     }
     let listed = snapshot::list(repository.client(), repository.keyring())?;
     let readable: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
     let tags: BTreeSet<String> = readable.iter().flat_map(|snapshot| snapshot.tags.clone()).collect();
     let clock = clock::ahead(now, readable.iter().map(|snapshot| snapshot.time));
-    let (mut plans, mut skipped) = (Vec::new(), BTreeSet::new());
+    let (mut plans, mut skipped) = (Vec::new(), Vec::new());
     let collected = Visibility::read(repository.client(), repository.keyring())?;
     let ever_protected = collected.decisions.protected(Timestamp::default());
     let has_expired = |id| ever_protected.contains_key(&id) && !protected.contains(&id);
@@ -138,10 +139,10 @@ pub fn plan(
         if !args.host.is_empty() && !args.host.contains(&group.host) {
             continue;
         }
-        if let Some(job) = job.filter(|_| args.host.is_empty() && args.policy.policy().is_empty())
+        if let Some(job) = job.filter(|_| args.follows_configuration())
             && !is_covered(&group, job, &own_host(context)?, repository)
         {
-            skipped.insert(group.title);
+            skipped.push(group);
             continue;
         }
         let mut policy = policy(&args.policy, job);
@@ -164,13 +165,7 @@ pub fn plan(
         });
         plans.push(GroupPlan { group, verdicts, simulated });
     }
-    if !skipped.is_empty() {
-        context.output.note(&format!(
-            "skipped the snapshots of {}: to include other hosts, use --host or set `retention_hosts`",
-            escape::text(&Vec::from_iter(skipped).join(", "))
-        ));
-    }
-    Ok(plans)
+    Ok((plans, skipped))
 }
 
 /// True if the job's configured policy applies to `group`. Another machine may have a job of the same name

@@ -295,6 +295,7 @@ pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> Comm
         context.output.text(&format!("wrote {}\n", escape::path(path)))?;
     }
     place.clear(&gone, context)?;
+    let was_active = changed.is_empty() && chosen.iter().all(|task| place.is_active(task));
     place.systemctl(&["daemon-reload"])?;
     let timers: Vec<String> = chosen.iter().map(|task| format!("lifeboat-{}.timer", task.name)).collect();
     place.systemctl(
@@ -312,7 +313,11 @@ pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> Comm
     }
     needs::warn(&chosen, !place.credentials().is_empty(), context)?;
     if changed.is_empty() && gone.is_empty() {
-        context.output.note("everything is already installed");
+        context.output.note(if was_active {
+            "everything is already installed"
+        } else {
+            "started the timers"
+        });
     }
     if place.is_live && !place.is_root {
         context.output.note(

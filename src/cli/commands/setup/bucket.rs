@@ -62,6 +62,11 @@ pub fn credentials(answers: Option<&Answers>, context: &Context) -> Option<(Path
     if !is_needed || path.symlink_metadata().is_ok() || variable("AWS_SESSION_TOKEN").is_some() {
         return None;
     }
+    // The new key could override these credentials for every AWS tool of this user.
+    let config = std::fs::read_to_string(path.with_file_name("config")).unwrap_or_default();
+    if ["credential_", "sso_", "role_arn", "aws_access_key_id"].iter().any(|key| config.contains(key)) {
+        return None;
+    }
     let (id, secret) = (variable("AWS_ACCESS_KEY_ID")?, variable("AWS_SECRET_ACCESS_KEY")?);
     Some((path, format!("[default]\naws_access_key_id = {id}\naws_secret_access_key = {secret}\n")))
 }

@@ -115,7 +115,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     if is_scheduled {
         if let Some(file) = bucket::credentials(answers, context) {
             add(
-                format!("save this shell's S3 access key in {}", escape::path(&file.0)),
+                format!("save this shell's S3 access key as the default in {}", escape::path(&file.0)),
                 Work::Files(vec![file]),
             );
         }

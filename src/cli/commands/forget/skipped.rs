@@ -1,0 +1,57 @@
+//! Reports the hosts whose snapshots a job's retention policy did not cover.
+//!
+//! Skipping a host is normal if each host applies its own policy. Otherwise the repository grows without
+//! limit, so `forget` raises an alarm until `retention_hosts` says which hosts are meant.
+
+use crate::base::role::Role;
+use crate::cli::commands::forget::plan::GroupPlan;
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::cli::notifying::{self, Activity};
+use crate::cli::settings::model::Job;
+use crate::maintain::retention::groups::Group;
+use crate::notify::event::Outcome;
+use crate::text::escape;
+
+/// Returns false if the job lacks `retention_hosts`, and either skipped a writer or skipped every host.
+pub fn report(
+    (name, job): Job<'_>,
+    plans: &[GroupPlan],
+    skipped: &[Group],
+    notifies: bool,
+    context: &Context,
+) -> Result<bool, Failure> {
+    let is_of_job = |group: &Group| group.job.as_deref() == Some(name);
+    let skipped = || skipped.iter().filter(|group| is_of_job(group));
+    let covers_none = !plans.iter().any(|plan| is_of_job(&plan.group));
+    let needs_hosts =
+        job.retention_hosts.is_empty() && skipped().any(|group| covers_none || is_writer(group));
+    let hosts = skipped().map(|group| group.title.as_str()).collect::<Vec<_>>().join(", ");
+    let text = format!(
+        "the retention policy of {name} skipped the snapshots of {hosts}; set the job's `retention_hosts` \
+         to the hosts that this machine maintains, or to \"*\""
+    );
+    if needs_hosts {
+        context.output.warning(&text);
+    } else if !hosts.is_empty() {
+        context.output.note(&escape::text(&text));
+    }
+    if notifies {
+        let prune = Activity::of_repository("prune", &context.repository(Some(job))?);
+        let says = if needs_hosts { "skips other hosts" } else { "covers the configured hosts" };
+        let activity =
+            Activity { matter: Some(format!("retention/{name}")), says: Some(says.into()), ..prune };
+        if needs_hosts {
+            notifying::tell(context, &activity, Outcome::Partial, &text);
+        } else {
+            notifying::resolve(context, &activity, None);
+        }
+    }
+    Ok(!needs_hosts)
+}
+
+/// True if the host last used a writer's key, which cannot forget snapshots.
+fn is_writer(group: &Group) -> bool {
+    let newest = group.snapshots.iter().max_by_key(|snapshot| snapshot.time);
+    newest.and_then(|snapshot| snapshot.signer.as_ref()).is_some_and(|signer| signer.role == Role::Writer)
+}
