@@ -227,7 +227,7 @@ pub fn expect_path(
 pub fn other(repository: &Repository, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
     let shelf = Shelf::read(repository.client(), repository.keyring()).ok()?;
     let found = shelf.snapshots.iter().rfind(|snapshot| has(snapshot))?;
-    Some(format!("{} has one; name it {}", choose::describe(found), shelf.name_of(found)))
+    Some(format!("{} has one; refer to it as {}", choose::describe(found), shelf.name_of(found)))
 }
 
 /// Finds another snapshot that contains `path`. Tries the newest of this host's other jobs, then older

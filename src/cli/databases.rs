@@ -95,7 +95,7 @@ fn server(settings: &DatabaseSettings) -> Result<Server, Failure> {
         Some(name) => {
             let found = account(name).ok_or_else(|| {
                 Failure::new(ErrorKind::Usage, format!("there is no account {name:?} on this machine"))
-                    .hint(format!("it is `run_as` of the database {}", settings.name))
+                    .hint(format!("check `run_as` of the database {}", settings.name))
             })?;
             Some((name.clone(), found))
         }

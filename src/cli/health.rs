@@ -125,14 +125,15 @@ fn restores(state: &Path) -> Vec<Problem> {
     let rescues = rescues::unfinished(state);
     let is_part = |run: &CutOff| rescues.iter().any(|rescue| rescue.plans.contains(&run.plan));
     let plans = cut_off(state).into_iter().filter(|run| !is_part(run)).map(|run| {
-        let text = format!("this restore was cut off; {} of {} steps are done", run.steps_done, run.steps);
+        let text =
+            format!("this restore was interrupted; {} of {} steps are done", run.steps_done, run.steps);
         Problem::new(&run.name, text, run.command())
     });
     let told = |rescue: &Rescue| {
         let target = shell(&rescue.target.to_string_lossy());
         let names: String = rescue.names.iter().map(|name| format!(" {}", shell(name))).collect();
         let command = format!("lifeboat rescue{names} --target {target}");
-        Problem::new("rescue", format!("the rescue to {target} was cut off"), command)
+        Problem::new("rescue", format!("the rescue to {target} was interrupted"), command)
     };
     rescues.iter().map(told).chain(plans).collect()
 }
@@ -151,7 +152,7 @@ pub fn refresh(context: &Context) -> Result<Option<ErrorKind>, Failure> {
         if asked.insert(title.clone())
             && let Err(failure) = ask(context, &job, &title)
         {
-            context.output.warning(&format!("{title} cannot be asked: {}", failure.message()));
+            context.output.warning(&format!("{title} cannot be queried: {}", failure.message()));
             silent.get_or_insert(failure.kind());
         }
     }

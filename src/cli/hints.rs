@@ -151,7 +151,7 @@ impl From<&PlanError> for Failure {
         let failure = Failure::of(error.kind(), error);
         match error {
             PlanError::Changed { .. } => {
-                failure.hint("build it again, or add --accept-changes if you know the reason")
+                failure.hint("build the plan again, or add --accept-changes if you know the reason")
             }
             PlanError::Unconfirmed { disk } => failure.hint(match disk.strip_prefix("the image ") {
                 Some(path) => format!("to allow it, add --confirm {path}, or apply the plan on a terminal"),
@@ -167,7 +167,7 @@ impl From<&PlanError> for Failure {
                 failure.hint("wait for the other run; `lifeboat plan show` does not disturb it")
             }
             PlanError::Cold { .. } => failure.hint(warm_up::HINT_OF_PLAN),
-            PlanError::Speed { .. } => failure.hint("take --warm-up=standard or --warm-up=bulk"),
+            PlanError::Speed { .. } => failure.hint("use --warm-up=standard or --warm-up=bulk"),
             PlanError::NoStep { .. } => failure.hint("`lifeboat plan show` lists them"),
             PlanError::NoPlan { .. } => {
                 failure.hint("`lifeboat plan build PLANFILE` makes one and prints its id")
@@ -213,7 +213,7 @@ impl From<&RunbookError> for Failure {
                 failure.hint(format!("`lifeboat runbook report {run}` shows it"))
             }
             RunbookError::Journal(_) if error.kind() == ErrorKind::Damage => failure.hint(
-                "what follows that line cannot be relied upon; compare with the copy in the repository: \
+                "the journal cannot be trusted after that line; compare with the copy in the repository: \
                  `lifeboat runbook report RUN --repository`",
             ),
             _ => failure,

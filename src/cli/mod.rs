@@ -133,8 +133,10 @@ fn reads_the_past(command: &Command) -> bool {
 
 fn dispatch(command: &Command, context: &Context) -> CommandResult {
     if context.global.as_of.is_some() && !reads_the_past(command) {
-        return Err(Failure::usage("--as-of goes with commands that read a repository, and with recover")
-            .hint("snapshots, ls, cat, dump, find, diff, stats, restore and check can look back"));
+        return Err(Failure::usage(
+            "--as-of works only with commands that read a repository, and with recover",
+        )
+        .hint("snapshots, ls, cat, dump, find, diff, stats, restore and check accept --as-of"));
     }
     match command {
         Command::Setup(args) => commands::setup::run(args, context),

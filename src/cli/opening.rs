@@ -142,7 +142,7 @@ impl Credentials {
             let contents = Zeroizing::new(read_bounded(path, IDENTITY_MAX_BYTES).map_err(|error| {
                 Failure::of(ErrorKind::Key, &error)
                     .context("the identity file")
-                    .hint("name one that is there, or a passphrase with --passphrase-file FILE")
+                    .hint("give an existing identity file, or a passphrase with --passphrase-file FILE")
             })?);
             credentials.add_file(&contents, &escape::path(path))?;
         }
@@ -316,7 +316,7 @@ pub fn open_with(
         None if credentials.identities.is_empty() && !credentials.exports.is_empty() => {
             return Err(Failure::new(
                 ErrorKind::Key,
-                format!("the exported key is that of another repository; this one has the id {id}"),
+                format!("the exported key belongs to another repository; this one has the id {id}"),
             ));
         }
         None => Repository::open(client, config, &credentials.identities, role, pinned, paths),
@@ -360,7 +360,7 @@ fn without_config(
     let (config, keyring) = export.rebuild_config(SystemClock.now())?;
     let opened = Repository::from_parts(client, config, keyring, choice.fingerprint.as_deref(), paths)?;
     context.output.note(&format!(
-        "lifeboat: warning: {}; what the exported key says is used instead",
+        "lifeboat: warning: {}; using the settings in the exported key instead",
         escape::lines(failure.message())
     ));
     warn_of_loss(context, &opened);

@@ -84,7 +84,7 @@ pub fn begin<'r>(
     if thawed.is_some_and(|thawed| !thawed.in_time) {
         return Err(Failure::new(
             ErrorKind::Failed,
-            format!("job {name} was thawed by its deadline before the snapshot was made"),
+            format!("job {name} was thawed at its deadline, before the snapshot was made"),
         )
         .hint("make `deadline` longer, or find out why the snapshot takes so long; nothing was backed up"));
     }
@@ -99,7 +99,10 @@ impl Protection<'_> {
         if let Some(Err(error)) = self.made.map(Made::remove) {
             let failure = Failure::of(ErrorKind::Failed, &error);
             let what = failure.for_people();
-            context.output.warn(&format!("a snapshot is left, and takes up room: {}", what.trim_end()));
+            context.output.warn(&format!(
+                "a file system snapshot could not be removed, and still uses space: {}",
+                what.trim_end()
+            ));
         }
     }
 }

@@ -106,7 +106,7 @@ fn queue_dir(context: &Context, choice: &RepositoryChoice) -> Result<Option<Path
     let dir = context.local_paths()?.state.join("replicas").join(&name[..16]);
     if let Err(error) = create_private_dir(&dir) {
         context.listener.warn(&format!(
-            "{error}: {}; run `lifeboat replica sync` to copy what a replica misses now",
+            "{error}: {}; run `lifeboat replica sync` to copy what a replica is missing",
             error.source
         ));
         return Ok(None);

@@ -112,7 +112,7 @@ pub fn ask_new(prompt: &str) -> Result<SecretText, Failure> {
         if ask("Again: ")? == passphrase {
             return Ok(passphrase);
         }
-        prompt = format!("These two differ. {prompt}");
+        prompt = format!("The passphrases do not match. {prompt}");
     }
     Err(Failure::new(ErrorKind::Key, "the two passphrases are not the same"))
 }

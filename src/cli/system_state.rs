@@ -132,7 +132,7 @@ fn of_snapshot(
 pub fn read(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<SystemState, Failure> {
     let id = snapshot.id.to_string();
     let Some(attached) = snapshot.attachments.iter().find(|one| one.kind == KIND_SYSTEM) else {
-        let what = format!("snapshot {id} has no state of the system");
+        let what = format!("snapshot {id} has no system state");
         let has_state = |other: &Snapshot| other.attachments.iter().any(|one| one.kind == KIND_SYSTEM);
         let hint = choosing::other(reading.repository.repository(), has_state).unwrap_or_else(|| {
             "it is captured by `backup --system`, or with `system = true` in the job".to_owned()
@@ -140,7 +140,7 @@ pub fn read(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<SystemState, F
         return Err(Failure::new(ErrorKind::Failed, what).hint(hint));
     };
     if let Some(fault) = &attached.fault {
-        let what = format!("snapshot {id} has no complete state of the system: {fault}");
+        let what = format!("snapshot {id} has no complete system state: {fault}");
         return Err(Failure::new(ErrorKind::Failed, what).hint("choose another snapshot"));
     }
     let place = format!("{}/{FILE_NAME}", attached.path);
@@ -161,7 +161,7 @@ impl Write for Bounded {
         self.left = self
             .left
             .checked_sub(bytes.len())
-            .ok_or_else(|| io::Error::other("it is longer than a machine's state may be"))?;
+            .ok_or_else(|| io::Error::other("it exceeds the size limit for a system state"))?;
         self.bytes.extend_from_slice(bytes);
         Ok(bytes.len())
     }

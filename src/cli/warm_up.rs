@@ -18,14 +18,13 @@ use crate::sys::command::{Input, Invocation};
 use crate::text::{escape, format};
 
 /// The hint for a restore that needs packs in cold storage.
-pub const HINT: &str = "--plan lists them; --warm-up has the store make them readable, for which it charges, \
-                        waits, and restores: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest";
+pub const HINT: &str = "--plan lists them; --warm-up requests them from cold storage (for a fee), waits, \
+     and restores: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest";
 
 /// The hint for `plan apply`.
-pub const HINT_OF_PLAN: &str = "`plan show` lists them; --warm-up has the store make them readable, for \
-                                which it charges, waits, and continues: --warm-up=bulk is the cheapest, \
-                                --warm-up=expedited the fastest. Nothing is requested twice: simply repeat \
-                                the command";
+pub const HINT_OF_PLAN: &str = "`plan show` lists them; --warm-up requests them from cold storage (for a \
+     fee), waits, and continues: --warm-up=bulk is the cheapest, --warm-up=expedited the fastest. Nothing \
+     is requested twice: simply repeat the command";
 
 const SPEEDS: &Words<WarmUpSpeed> = &[
     (
@@ -164,7 +163,7 @@ pub fn run(
                 "--warm-up={} is not available for deep archive classes",
                 speed.as_str()
             ))
-            .hint("take --warm-up=standard or --warm-up=bulk"));
+            .hint("use --warm-up=standard or --warm-up=bulk"));
         }
         if !context.output.quiet && !context.output.json {
             context.output.note(&summary(&counts));
@@ -203,7 +202,7 @@ fn run_command(
         .variable("LIFEBOAT_WARM_UP_DAYS", how.days.to_string());
     let failed = |why: String, source: Option<Box<dyn std::error::Error + Send + Sync>>| SourceError {
         kind: ErrorKind::Failed,
-        what: format!("the command that warms packs up {}", escape::text(&why)),
+        what: format!("the warm-up command {}", escape::text(&why)),
         source,
     };
     let finished = invocation

@@ -29,7 +29,7 @@ pub fn due(drill: &Drill, rehearsal: &Rehearsal, now: &Now<'_>) -> Option<String
     } else if now.plan.is_some_and(|plan| plan != rehearsal.plan) {
         Some("what is backed up has changed".into())
     } else if drill.tool != now.tool {
-        Some(format!("lifeboat was {} then", drill.tool))
+        Some(format!("it ran with lifeboat {}", drill.tool))
     } else if drill.system != now.system {
         Some(format!("it ran on {}", drill.system))
     } else if age > now.every.as_secs() {
@@ -60,7 +60,7 @@ mod tests {
         let late = Timestamp { seconds: time.seconds + EVERY.as_secs() as i64, nanos: 0 };
         assert_eq!(due(&drill, &rehearsal, &now(time, "", "", "p")), None);
         for (now, why) in [
-            (now(time, "2", "", "p"), "lifeboat was"),
+            (now(time, "2", "", "p"), "it ran with lifeboat"),
             (now(time, "", "other", "p"), "it ran on"),
             (now(time, "", "", "q"), "has changed"),
             (now(late, "", "", "p"), "90 d 00 h old"),

@@ -163,7 +163,7 @@ impl Rehearsal {
     /// Records that the database `what` was skipped because it has been used since an earlier rescue.
     pub fn leave(&mut self, what: String) {
         self.not_compared
-            .push(format!("{what}, which is in use since an earlier rescue, and stays as it is"));
+            .push(format!("{what}, which has been in use since an earlier rescue, and is left unchanged"));
         self.in_use.push(what);
     }
 

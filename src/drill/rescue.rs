@@ -171,7 +171,8 @@ fn begun(job: &Job<'_>, root: &Path, context: &Context<'_>) -> Rehearsal {
     rehearsal.rpo_seconds = age(&rehearsal, context.clock.now());
     if !file::has_system(root) && job.newest.attachments.iter().any(|one| one.kind == KIND_SYSTEM) {
         rehearsal.not_compared.push(
-            "packages, accounts and units: there is no system for them (see lifeboat-rebuild(7))".into(),
+            "packages, accounts and units: the target has no operating system (see lifeboat-rebuild(7))"
+                .into(),
         );
     }
     rehearsal.not_compared.push(NEVER_COMPARED.into());

@@ -107,7 +107,7 @@ fn year(job: &JobHealth, today: i64) -> Body {
     let bad = job.days.iter().filter(|day| day.day >= first && day.ok == 0).count() as u64;
     let drills = job.drill_days.iter().filter(|day| day.day >= first).count() as u64;
     let text = format!(
-        "{} with a good backup, {} with failures alone; {}. The line is the size of the source, at most {}.",
+        "{} with a good backup, {} with only failures; {}. The line is the size of the source, at most {}.",
         format::counted(good, "day", "days"),
         format::counted(bad, "day", "days"),
         format::counted(drills, "drill (ringed)", "drills (ringed)"),

@@ -28,7 +28,7 @@ pub fn screen(health: &Health, width: Option<usize>, style: Style) -> String {
             "No objectives are set: [objectives] in lifeboat.toml says how old a backup may get.".into()
         }
         (_, _, true) if !health.problems.is_empty() => {
-            "The objectives are met; above is what else needs attention.".into()
+            "The objectives are met; the items above still need attention.".into()
         }
         (_, _, true) => style.green("All objectives are met."),
         (_, _, false) => {

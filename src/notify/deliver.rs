@@ -229,7 +229,7 @@ impl Notifier<'_> {
             ));
         }
         let Some(left) = self.await_turn(name, channel, left) else {
-            return Verdict::Later(Some(channel.kind.pace()), "earlier messages come first".into());
+            return Verdict::Later(Some(channel.kind.pace()), "queued behind earlier messages".into());
         };
         let message = self.message(entry, index, channel, contact);
         let verdict =

@@ -90,7 +90,7 @@ pub fn put(context: &Context<'_>, record: &mut RunRecord, lines: &[u8]) -> Resul
             result => return result,
         }
     }
-    let what = "every name that was tried for its signed copy is taken".to_owned();
+    let what = "cannot find an unused name for its signed copy".to_owned();
     Err(EvidenceError::Encode { key: place_of(&record.run), what })
 }
 
@@ -160,7 +160,7 @@ pub fn verify(state_dir: &Path, repository: &Repository, run: &str) -> Result<Fi
         }
         None => finding.faults.push(match here.and_then(|own| own.evidence) {
             Some(key) => lost(&key, &ignored),
-            None => "it was never signed, so nothing proves this record".to_owned(),
+            None => "it was never signed, so this record cannot be verified".to_owned(),
         }),
     }
     finding.remarks = evidence::few(ignored, &place_of(run));
@@ -189,7 +189,7 @@ fn differs(
     match &own.evidence {
         Some(key) if session > signed_session => lost(key, ignored),
         None if session > signed_session && lines.is_some_and(|lines| lines.starts_with(signed)) => format!(
-            "session {session} was never signed, so nothing proves what it did; the copy signed after \
+            "session {session} was never signed, so its actions cannot be verified; the copy signed after \
              session {signed_session} agrees with the journal here up to line {count}"
         ),
         None if session > signed_session => format!(
@@ -264,7 +264,7 @@ fn compare(contents: &Contents, record: &RunRecord, place: &str) -> Vec<String> 
         Err(error) => return [faults, vec![chain(&error)]].concat(),
     };
     if past.run != record.run {
-        faults.push(format!("the journal {place} is of the run {}", past.run));
+        faults.push(format!("the journal {place} belongs to the run {}", past.run));
     }
     for step in &record.steps {
         // A step may be done in the journal but not in the record: volatile steps are reset each session.

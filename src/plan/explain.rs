@@ -38,7 +38,10 @@ pub fn report(plan: &Plan, whole: bool) -> Report {
     }
     fact("Expected", estimate(&forecast.total));
     if !whole {
-        fact("Long lines", format!("are cut; `lifeboat plan show {} --whole` has them", plan.short()));
+        fact(
+            "Long lines",
+            format!("are shortened; `lifeboat plan show {} --whole` shows them in full", plan.short()),
+        );
     }
     report.more(Body::Pairs(facts));
     let warnings = forecast.warnings.iter().map(|warning| format!("warning: {warning}"));

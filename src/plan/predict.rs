@@ -113,9 +113,9 @@ pub fn estimate(
             "estimated from a short measurement".to_owned(),
         ),
         ([], None) => (1.0 / UNKNOWN_RANGE, 1.0, UNKNOWN_RANGE, "a guess, without past runs".to_owned()),
-        ([only], _) => (*only, *only, *only, "as the last run".to_owned()),
+        ([only], _) => (*only, *only, *only, "based on the last run".to_owned()),
         (past, _) => {
-            let basis = format!("as the last {} runs", past.len());
+            let basis = format!("based on the last {} runs", past.len());
             (past[0], past[past.len() / 2], past[past.len() - 1], basis)
         }
     };
@@ -210,7 +210,7 @@ mod tests {
         {
             assert!((seconds / plain / slowness - 1.0).abs() < 1e-9, "{found:?}");
         }
-        assert_eq!(found.basis, "as the last 5 runs");
+        assert_eq!(found.basis, "based on the last 5 runs");
     }
 
     #[test]

@@ -96,13 +96,15 @@ pub fn judge(state: &RunState, answer: &Answer) -> Result<(), String> {
         return Err(format!("run {} has ended: {}", state.header.run, end.as_str()));
     }
     if answer.by.trim().is_empty() || answer.by.chars().any(char::is_control) {
-        return Err("an answer needs a name: who gives it?".into());
+        return Err("an answer needs the name of the person who gives it".into());
     }
     if answer.note.as_ref().is_some_and(|note| note.chars().count() > NOTE_MAX_CHARS) {
         return Err(format!("a note has at most {NOTE_MAX_CHARS} characters"));
     }
     if let Some((label, role)) = answer.slot.as_ref().filter(|(_, role)| *role < Role::Maintainer) {
-        return Err(format!("{label} is a {role}'s key slot: answers take a maintainer's or restorer's"));
+        return Err(format!(
+            "{label} is a {role}'s key slot: answering needs a maintainer's or restorer's key"
+        ));
     }
     if answer.deed == Deed::Abort {
         return Ok(());

@@ -68,7 +68,7 @@ impl Archive {
             let Some(number) = number_of(key.split().1) else { continue };
             if number.saturating_sub(standing.number) > GAP_MAX {
                 let last = standing.number;
-                standing.ignored.push(format!("{key} does not count: its number does not follow {last:08}"));
+                standing.ignored.push(format!("{key} is ignored: its number does not follow {last:08}"));
                 continue;
             }
             standing.number = number;
@@ -159,7 +159,7 @@ impl Archive {
 }
 
 fn no_name_left(runbook: &str) -> EvidenceError {
-    let what = "every name that was tried for the claim is taken".to_owned();
+    let what = "cannot find an unused name for the claim".to_owned();
     EvidenceError::Encode { key: claim_prefix(runbook), what }
 }
 
@@ -170,7 +170,7 @@ fn claim_prefix(runbook: &str) -> String {
 /// The key of the claim after `number`.
 fn claim_key(runbook: &str, number: u64) -> Result<Key, EvidenceError> {
     if number >= NUMBER_MAX {
-        let what = "no number is left".to_owned();
+        let what = "no claim number is left".to_owned();
         return Err(EvidenceError::Encode { key: claim_prefix(runbook), what });
     }
     evidence::key(EVIDENCE_PREFIX, &["claims", runbook, &format!("{:08}", number + 1)])
@@ -251,7 +251,7 @@ mod tests {
         }
         let claimed = here.claim("r", &claim("r-1", "a"), false, TIME).unwrap();
         assert_eq!((claimed.passed_over, claimed.ignored.len()), (None, 3), "{:?}", claimed.ignored);
-        assert!(claimed.ignored[0].contains("99999999 does not count"), "{:?}", claimed.ignored);
+        assert!(claimed.ignored[0].contains("99999999 is ignored"), "{:?}", claimed.ignored);
         assert!(claimed.ignored[1].contains("only a maintainer"), "{:?}", claimed.ignored);
         fixture.forge(&writer, 4, &Claim { released: true, ..claim("r-1", "a") });
         let there = fixture.archive(Role::Maintainer, "b");

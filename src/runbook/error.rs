@@ -19,7 +19,7 @@ pub enum RunbookError {
     Mistakes { name: String },
     #[error("no run matches {spec:?}")]
     NoRun { spec: String },
-    #[error("{spec:?} fits several runs: {}", runs.join(", "))]
+    #[error("{spec:?} matches several runs: {}", runs.join(", "))]
     Ambiguous { spec: String, runs: Vec<String> },
     /// Another process or person is running the runbook.
     #[error("{what}")]

@@ -59,8 +59,8 @@ fn read_key(path: &Path) -> Result<[u8; KEY_BYTES], SysError> {
         }
         std::thread::sleep(Duration::from_millis(25));
     }
-    let why = "it is not a key for links; remove it to have a new one made, which ends all links sent \
-         so far";
+    let why = "it is not a key for links; remove it to have a new one made, which invalidates all links \
+         sent so far";
     let bytes = read_bounded(path, 64)?;
     bytes.try_into().map_err(|_| SysError::at("use", path, Error::new(ErrorKind::InvalidData, why)))
 }

@@ -183,10 +183,10 @@ pub enum ModelError {
         source: serde_json::Error,
     },
     #[error(
-        "{whence} has the schema {found:?}, not {SCHEMA:?}: it is something else, or of a newer lifeboat"
+        "{whence} has the schema {found:?}, not {SCHEMA:?}: it is something else, or from a newer lifeboat"
     )]
     Schema { whence: String, found: String },
-    #[error("{whence} has {bytes} bytes, more than a machine's state may have")]
+    #[error("{whence} has {bytes} bytes, which exceeds the limit for a machine's state")]
     TooLarge { whence: String, bytes: u64 },
     #[error("the machine's state cannot be written as JSON")]
     Encode(#[source] serde_json::Error),

@@ -128,7 +128,7 @@ fn a_deadline_thaws_while_the_snapshot_is_still_being_made() {
     let output = child.wait_with_output().unwrap();
     assert!(begun.elapsed() >= Duration::from_secs(3));
     let said = String::from_utf8_lossy(&output.stderr);
-    assert!(output.status.code() == Some(1) && said.contains("thawed by its deadline"), "{said}");
+    assert!(output.status.code() == Some(1) && said.contains("thawed at its deadline"), "{said}");
     assert_eq!(times_thawed(&world), 1);
     assert!(!world.path("copy").exists());
 }

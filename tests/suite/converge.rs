@@ -311,11 +311,14 @@ fn nothing_of_what_is_here_is_taken_away() {
     inside(&systems.fresh, script);
     let plan = systems.plan();
     let warnings = plan["forecast"]["warnings"].to_string();
-    assert!(warnings.contains("the group staff did not have are left in it: installer"), "{warnings}");
+    assert!(
+        warnings.contains("the group staff keeps members that it did not have in the snapshot: installer"),
+        "{warnings}"
+    );
     let run = systems.apply(&plan);
     assert_ne!(run.status, Some(0), "{run:?}");
     let said = format!("{}{}", run.stdout, run.stderr);
-    assert!(said.contains("in the way of packages that it had: tiny-rival"), "{run:?}");
+    assert!(said.contains("conflict with those of the snapshot: tiny-rival"), "{run:?}");
     let have = inside(&systems.fresh, "dpkg-query -W");
     assert!(have.contains("tiny-rival\t1.0") && !have.contains("tiny-server"), "{have}");
     // Whoever is to mend it gets in: root has no shell that is not there.

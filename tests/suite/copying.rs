@@ -161,7 +161,7 @@ fn what_is_damaged_is_named_and_the_rest_is_copied() {
     for like in [false, true] {
         let other = Other::new(&world, if like { "alike" } else { "apart" }, like);
         let run = other.copy(&[]);
-        assert!(run.status == Some(4) && run.stdout.contains("not whole in the copy"), "{run:?}");
+        assert!(run.status == Some(4) && run.stdout.contains("incomplete in the copy"), "{run:?}");
         other.assert_sound();
         let listed = other.run(&["snapshots"]);
         assert!(listed.stdout.contains("(partial)"), "{listed:?}");
@@ -257,7 +257,7 @@ fn the_other_repository_is_opened_with_its_own_key_and_mistakes_are_answered() {
     let missing = world.run(&["copy", "--to", world.path("nothing").to_str().unwrap()]);
     assert!(missing.status == Some(10) && missing.stderr.contains("lifeboat init --repo"), "{missing:?}");
     let itself = world.run(&["copy", "--to", world.path("repo").to_str().unwrap()]);
-    assert!(itself.status == Some(2) && itself.stderr.contains("copied from"), "{itself:?}");
+    assert!(itself.status == Some(2) && itself.stderr.contains("the source repository"), "{itself:?}");
     // A configured repository brings its own keys.
     let config = format!(
         "[repository.first]\nurl = {:?}\nidentity_file = {:?}\n[repository.second]\nurl = {to:?}\n\

@@ -194,7 +194,7 @@ fn a_typed_passphrase_may_be_retyped_and_hides_no_rollback() {
         on_a_terminal(&command, prompt, answers)
     };
     let made = typed(&["init"], ": ", &["right", "rihgt", "right", "right"]);
-    assert!(made.status == Some(0) && made.stdout.contains("These two differ"), "{made:?}");
+    assert!(made.status == Some(0) && made.stdout.contains("The passphrases do not match"), "{made:?}");
     let opened = typed(&["snapshots"], "Passphrase for", &["wrong", "right"]);
     assert!(opened.status == Some(0) && opened.stdout.contains("try again"), "{opened:?}");
     let refused = typed(&["snapshots"], "Passphrase for", &["a", "b", "c"]);

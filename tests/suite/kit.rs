@@ -211,7 +211,7 @@ fn among_several_lost_hosts_the_user_chooses_with_the_command_that_is_shown() {
     shell.args(["-c", shown]).env_clear().env("HOME", new.home.path()).current_dir(new.home.path());
     let run = finish(shell);
     assert_eq!(run.status, Some(0), "{run:?}");
-    assert!(run.stdout.contains("the configuration is that of web1"), "{run:?}");
+    assert!(run.stdout.contains("the configuration comes from web1"), "{run:?}");
     assert!(
         run.stdout.contains("also has backups of these hosts") && run.stdout.contains("\n  db1\n"),
         "{run:?}"
@@ -221,7 +221,7 @@ fn among_several_lost_hosts_the_user_chooses_with_the_command_that_is_shown() {
         fs::remove_file(new.path(".config/lifeboat/lifeboat.toml")).unwrap();
         let run = on_a_terminal(&forced, "Which one is for this machine? ", &["db1"]);
         assert_eq!(run.status, Some(0), "{run:?}");
-        assert!(run.stdout.contains("the configuration is that of db1"), "{run:?}");
+        assert!(run.stdout.contains("the configuration comes from db1"), "{run:?}");
     }
 }
 

@@ -116,7 +116,7 @@ fn machines_that_share_a_host_name_forget_and_prune_without_an_alarm() {
     let second = world.objects("snapshots").into_iter().find(|path| path.ends_with(&ids(&world)[1])).unwrap();
     fs::remove_file(second).unwrap();
     let check = world.run(&["check"]);
-    assert!(check.status == Some(4) && check.stdout.contains("before it is gone"), "{check:?}");
+    assert!(check.status == Some(4) && check.stdout.contains("the preceding snapshot of host"), "{check:?}");
 }
 
 #[test]

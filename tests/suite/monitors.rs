@@ -88,7 +88,7 @@ fn status_names_each_problem_with_its_command_without_the_repository() {
     assert!(begun.elapsed() < Duration::from_secs(2), "{:?}", begun.elapsed());
     assert_eq!(after.status, Some(0), "{after:?}");
     assert!(
-        after.stdout.contains("above is what else needs attention.\nFrom this machine's records alone"),
+        after.stdout.contains("the items above still need attention.\nFrom this machine's records alone"),
         "{after:?}"
     );
     assert!(after.stdout.contains("home: the last backup,"), "{after:?}");

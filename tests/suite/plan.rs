@@ -79,7 +79,7 @@ fn a_plan_restores_into_a_sandbox_verifies_and_leaves_nothing() {
     fs::remove_dir_all(world.path("sandbox")).unwrap();
     let file = plan_file(&world, "drill", "", &files(&world, ""));
     let plan = build(&world, &file);
-    assert_eq!(plan["forecast"]["steps"]["data/restore"]["basis"], "as the last run");
+    assert_eq!(plan["forecast"]["steps"]["data/restore"]["basis"], "based on the last run");
     let run = world.json(&["plan", "apply", id(&plan), "--json"]);
     assert_eq!(run["outcome"], "done", "{run}");
     assert!(!world.path("sandbox").exists());

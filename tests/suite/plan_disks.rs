@@ -141,7 +141,7 @@ fn a_disk_that_is_not_meant_in_use_protected_or_unconfirmed_is_not_touched() {
         let run = on_a_terminal(&world.command(&["plan", "apply", &id]), "Type its name", &typed);
         assert_eq!(run.status, Some(13), "{run:?}");
         assert_eq!(run.stdout.matches(&format!("Type its name ({to})")).count(), 3, "{run:?}");
-        assert!(run.stdout.contains("that is not its name") && disk.mark() == empty, "{run:?}");
+        assert!(run.stdout.contains("the name does not match") && disk.mark() == empty, "{run:?}");
     }
 
     sh(&format!("mkfs.ext4 -q {to}"));

@@ -145,7 +145,7 @@ fn databases_and_a_service_come_up_in_a_sandbox_answer_and_are_gone() {
     let file = shop.plan_file("drill", "", &questions(&shop.world));
     let id = shop.build(&file);
     let shown = run(&shop.world, &["plan", "show", &id]);
-    assert!(shown.stdout.contains("start a server of its own for main"), "{shown:?}");
+    assert!(shown.stdout.contains("start a temporary server for main"), "{shown:?}");
     let (status, record) = shop.apply(&id, &[]);
     assert_eq!((status, &record["outcome"]), (Some(0), &"done".into()), "{record}");
     for id in ["database:main:load:shop", "database:main:verify:shop", "verify-sql", "verify-sql-2"] {

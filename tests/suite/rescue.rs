@@ -234,8 +234,8 @@ fn a_database_that_was_loaded_before_an_interruption_is_looked_at_again() {
     pg_ask(&lost.server.dir, "shop", "UPDATE account SET balance = 7 WHERE id = 7");
     let run = lost.run(&words);
     assert_eq!(run.status, Some(0), "{run:?}");
-    assert!(run.stdout.contains("database main, which is in use since an earlier rescue"), "{run:?}");
-    assert!(!run.stderr.contains("for what is missing"), "{run:?}");
+    assert!(run.stdout.contains("database main, which has been in use since an earlier rescue"), "{run:?}");
+    assert!(!run.stderr.contains("to restore what is missing"), "{run:?}");
     assert_eq!(pg_ask(&lost.server.dir, "shop", "SELECT balance FROM account WHERE id = 7"), "7");
 }
 
@@ -280,8 +280,8 @@ fn a_rescue_that_is_repeated_once_a_server_is_up_keeps_what_it_loaded_before() {
     assert_eq!(run.status, Some(3), "{run:?}");
     // A table that is gone may have been lost; rows that came are people's.
     assert!(run.stdout.contains("1 of 2 jobs failed: db1/shop"), "{run:?}");
-    assert!(run.stdout.contains("a table of the dump is gone by now"), "{run:?}");
-    assert!(run.stdout.contains("database wiki, which is in use since an earlier rescue"), "{run:?}");
+    assert!(run.stdout.contains("a table of the dump is now missing"), "{run:?}");
+    assert!(run.stdout.contains("database wiki, which has been in use since an earlier rescue"), "{run:?}");
     assert!(run.stderr.contains(" main --to ANOTHER-SERVER"), "{run:?}");
     assert_eq!(pg_ask(&lost.server.dir, "shop", "SELECT balance FROM account WHERE id = 7"), "7");
     assert_eq!(mariadb_ask(&maria.dir, "SELECT count(*) FROM wiki.page"), "2");
@@ -467,7 +467,7 @@ fn what_the_newest_snapshot_lacks_comes_from_the_newest_that_has_it() {
     let target = world.path("new");
     let run = databases::run(&world, &["rescue", "--target", text(&target)]);
     assert_eq!(run.status, Some(0), "{run:?}");
-    assert!(run.stdout.contains("changes since"), "{run:?}");
+    assert!(run.stdout.contains("has no complete copy"), "{run:?}");
     for path in [&one, &other] {
         assert_same(path, &target.join(path.strip_prefix("/").unwrap()));
     }

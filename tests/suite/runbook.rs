@@ -373,7 +373,7 @@ fn a_journal_that_was_altered_is_found_out() {
     fs::write(&journal, lines[..lines.len() - 1].concat()).unwrap();
     let cut = site.run(&["runbook", "report", "latest", "--repository"]);
     assert_eq!(cut.status, Some(4), "{cut:?}");
-    assert!(cut.stderr.contains("was cut"), "{cut:?}");
+    assert!(cut.stderr.contains("is truncated"), "{cut:?}");
     fs::write(&journal, &whole).unwrap();
     let report = site.ok(&["runbook", "report", "latest", "--repository", "--format", "html"]);
     assert!(report.stdout.contains("hash chain intact") && report.stdout.contains("lines in the repository"));
@@ -449,7 +449,7 @@ fn another_host_sees_approves_and_takes_over_a_run_by_the_repository() {
     let taken = other(&["runbook", "resume", &run, "--take-over", "--reason", "web1 is gone"]);
     assert_eq!(taken.status, Some(0), "{taken:?}");
     let report = other(&["runbook", "report", &run]);
-    assert!(report.stdout.contains("was passed over: web1 is gone"), "{report:?}");
+    assert!(report.stdout.contains("was overridden: web1 is gone"), "{report:?}");
     assert_eq!(site.effects(), ["first", "second"]);
     // The first host learns of it, and does nothing again.
     let late = site.run(&["runbook", "resume", &run, "--no-wait"]);
@@ -470,10 +470,7 @@ fn what_somebody_put_among_the_claims_keeps_nobody_from_running_and_is_told() {
     }
     let begun = site.run(&["runbook", "run", "two", "--no-wait"]);
     assert_eq!(begun.status, Some(13), "{begun:?}");
-    assert!(
-        begun.stderr.contains("99999999 does not count: its number does not follow 00000001"),
-        "{begun:?}"
-    );
+    assert!(begun.stderr.contains("99999999 is ignored: its number does not follow 00000001"), "{begun:?}");
     assert!(begun.stderr.contains("00000001 is not valid evidence"), "{begun:?}");
     assert!(claims.join("00000002").exists());
     // What counts keeps others off, and is passed over with a reason.
@@ -487,13 +484,13 @@ fn what_somebody_put_among_the_claims_keeps_nobody_from_running_and_is_told() {
     let another = other(&["runbook", "run", "two", "--no-wait", "--another", "--reason", "nobody runs it"]);
     assert_eq!(another.status, Some(13), "{another:?}");
     let report = other(&["runbook", "report", "latest"]);
-    assert!(report.stdout.contains("was passed over: nobody runs it"), "{report:?}");
+    assert!(report.stdout.contains("was overridden: nobody runs it"), "{report:?}");
     // So does one that only this machine knows of.
     let words =
         ["runbook", "run", "two", "--no-wait", "--no-repository", "--another", "--reason", "a second"];
     assert_eq!(other(&words).status, Some(13));
     let report = other(&["runbook", "report", "latest"]);
-    assert!(report.stdout.contains("was passed over: a second"), "{report:?}");
+    assert!(report.stdout.contains("was overridden: a second"), "{report:?}");
 }
 
 #[test]
@@ -543,7 +540,7 @@ fn a_maintainers_run_is_taken_over_only_where_its_runbook_is_known() {
     site.write("two", &format!("{TWO_STEPS}# another text\n"));
     let refused = take_over();
     assert_eq!(refused.status, Some(12), "{refused:?}");
-    assert!(refused.stderr.contains("only a restorer's text is trusted"), "{refused:?}");
+    assert!(refused.stderr.contains("only a restorer's version is trusted"), "{refused:?}");
     assert!(refused.stderr.contains("runbook publish two"), "{refused:?}");
     site.write("two", TWO_STEPS);
     let taken = take_over();

@@ -95,7 +95,10 @@ fn installing_follows_the_configuration_and_touches_nothing_that_others_wrote() 
     );
     fs::write(world.path("units/lifeboat-check-main.timer"), "[Timer]\n").unwrap();
     let refused = run(&world, &["schedule", "install", "--dir", "units", "--with", "systemd"]);
-    assert!(refused.status == Some(1) && refused.stderr.contains("somebody else wrote"), "{refused:?}");
+    assert!(
+        refused.status == Some(1) && refused.stderr.contains("was not written by lifeboat"),
+        "{refused:?}"
+    );
     let removed = run(&world, &["schedule", "remove", "my data", "--dir", "units", "--with", "systemd"]);
     assert_eq!((removed.status, removed.stdout.lines().count()), (Some(0), 2), "{removed:?}");
     assert_eq!(run(&world, &["schedule", "remove", "--dir", "units"]).status, Some(0));

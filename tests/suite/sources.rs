@@ -277,7 +277,10 @@ fn a_source_that_is_suddenly_empty_is_reported_every_time_and_spares_what_comes_
     fs::write(world.path("disk/thesis"), "precious").unwrap();
     let run = world.run(&["restore", &source, "--in-place", "--delete"]);
     assert!(world.path("disk/thesis").exists(), "later snapshots spare it as well: {run:?}");
-    assert!(run.status == Some(3) && run.stderr.contains("is deleted"), "{run:?}");
+    assert!(
+        run.status == Some(3) && run.stderr.contains("none of its current contents are deleted"),
+        "{run:?}"
+    );
 }
 
 #[test]

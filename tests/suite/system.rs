@@ -123,7 +123,7 @@ fn a_job_captures_the_system_where_it_says_so() {
     }
     let run = world.run(&["system", "show", "latest"]);
     assert_eq!(run.status, Some(1));
-    assert!(run.stderr.contains("has no state of the system") && run.stderr.contains("/whole"), "{run:?}");
+    assert!(run.stderr.contains("has no system state") && run.stderr.contains("/whole"), "{run:?}");
 }
 
 #[test]

@@ -214,7 +214,10 @@ fn a_thief_with_a_writers_key_harms_nobody_else_and_nothing_new_of_his_counts_on
     assert_unharmed("robbed");
 
     let removed = world.run(&["key", "remove", "db1"]);
-    assert!(removed.status == Some(0) && removed.stdout.contains("80 snapshots that it made"), "{removed:?}");
+    assert!(
+        removed.status == Some(0) && removed.stdout.contains("80 snapshots already signed"),
+        "{removed:?}"
+    );
     let refused = thief.repository.clone().begin_session("db1", Thief::now()).err().unwrap();
     let expected = SessionError::Revoked.to_string();
     assert_eq!(refused.to_string(), expected);

@@ -67,7 +67,7 @@ pub fn bring_back(args: &Args, kit: Option<&Path>, context: &Context) -> Command
     let mut problems = Vec::new();
     let host = host::lost(args.host.as_deref(), &repository, context)?;
     if host.is_none() {
-        problems.push("nobody had published a configuration (`lifeboat config publish`)".to_owned());
+        problems.push("no configuration was published (`lifeboat config publish`)".to_owned());
     }
     let mut files = fetch(host.as_deref(), &path, &repository, &mut problems)?;
     if let (Some(kit), Some((_, text))) = (kit, files.iter_mut().find(|(file, _)| *file == path)) {
@@ -111,7 +111,7 @@ pub fn bring_back(args: &Args, kit: Option<&Path>, context: &Context) -> Command
             repository.config().fingerprint()
         );
         if let Some(host) = &document.host {
-            text.push_str(&format!("the configuration is that of {}\n", escape::text(host)));
+            text.push_str(&format!("the configuration comes from {}\n", escape::text(host)));
         }
         document.written.iter().for_each(|path| text.push_str(&format!("wrote {}\n", escape::path(path))));
         text.push_str(&list("Not everything is here:", &document.problems));
@@ -119,7 +119,7 @@ pub fn bring_back(args: &Args, kit: Option<&Path>, context: &Context) -> Command
         text.push_str(&list("Type next:", &document.next));
         if !document.next.is_empty() {
             text.push_str(
-                "\nIt shows what comes back first. With `--target /` this machine becomes the lost one.\n\
+                "\nIt first shows the restore plan. With `--target /` this machine becomes the lost one.\n\
                  After that, `lifeboat setup` gives it a key and a schedule for its own backups.\n",
             );
         }

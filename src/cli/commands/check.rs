@@ -108,7 +108,7 @@ fn parse_shard(text: &str) -> Result<(u32, u32), String> {
         _ if text.starts_with("0/") => {
             Err("parts are counted from 1: add 1 to an index that begins at 0".into())
         }
-        _ => Err("a part is a number and how many there are, such as 3/10".into()),
+        _ => Err("give the part number and the total, such as 3/10".into()),
     }
 }
 

@@ -157,7 +157,9 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
                 ErrorKind::Damage,
                 format!("{to} has lost data that copying these snapshots cannot replace"),
             )
-            .hint(format!("`lifeboat check --repo {to}` names it; `prune` there drops what is not needed")));
+            .hint(format!(
+                "`lifeboat check --repo {to}` lists the lost data; `prune` there drops what is not needed"
+            )));
         }
         context.output.warning(&format!("{to} had lost data, which was sent again"));
     }
@@ -192,9 +194,9 @@ fn open_target(args: &Args, context: &Context, source: &Repository) -> Result<Re
         _ => failure,
     }
         })?;
-    target.keyring().need(Role::Maintainer, "seeing which copies are there")?;
+    target.keyring().need(Role::Maintainer, "listing existing copies")?;
     if target.client().location() == source.client().location() {
-        return Err(Failure::usage("--to names the repository that is copied from"));
+        return Err(Failure::usage("--to names the source repository"));
     }
     Ok(target)
 }
@@ -264,7 +266,7 @@ fn tell(context: &Context, document: &Document<'_>) -> CommandResult {
             && lost.count > 0
         {
             let missing = format::counted(lost.count, "entry is", "entries are");
-            text.push_str(&format!("  {missing} damaged here, and not whole in the copy\n"));
+            text.push_str(&format!("  {missing} damaged here, and incomplete in the copy\n"));
             for loss in lost.named.iter().take(SHOWN) {
                 text.push_str(&format!("    {}\n", escape::text(&format!("{}: {}", loss.path, loss.why))));
             }

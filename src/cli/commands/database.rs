@@ -76,7 +76,7 @@ pub struct ListArgs {
 }
 
 pub fn list(args: &ListArgs, context: &Context) -> CommandResult {
-    let opened = Opened::new(context, Role::Maintainer, "listing what a snapshot carries")?;
+    let opened = Opened::new(context, Role::Maintainer, "listing a snapshot's dumps")?;
     let snapshot = opened.snapshot(&args.snapshot, &args.filter)?;
     let databases: Vec<&Attachment> = databases_of(&snapshot).collect();
     opened.finish();

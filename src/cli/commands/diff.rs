@@ -101,7 +101,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         context.output.document(&summary)?;
     } else {
         context.output.note(&format!(
-            "{} added, {} removed, {} modified, {} of another type, {} with other metadata; {} came, {} went",
+            "{} added, {} removed, {} modified, {} of another type, {} with other metadata; size +{}, -{}",
             summary.added,
             summary.removed,
             summary.modified,

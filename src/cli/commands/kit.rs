@@ -129,7 +129,8 @@ pub struct SharesArgs {
 }
 
 fn parse_sharing(text: &str) -> Result<Sharing, String> {
-    let wrong = || format!("it is M/N, such as 2/3: from 2 to {SHARES_MAX} shares, of which M are enough");
+    let wrong =
+        || format!("expected M/N, such as 2/3: N shares (2 to {SHARES_MAX}), any M of which are enough");
     let (needed, total) = text.split_once('/').ok_or_else(wrong)?;
     let (needed, total) = (needed.parse().map_err(|_| wrong())?, total.parse().map_err(|_| wrong())?);
     ((2..=total).contains(&needed) && total <= SHARES_MAX)

@@ -52,9 +52,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     if let Some(until) = args.until {
         let ends = Decisions::read(client, keyring)?.protected(until);
         for id in snapshots.iter().filter(|id| ends.contains_key(id)) {
-            context
-                .output
-                .warning(&format!("{} is already protected for longer; --release ends that", id.short()));
+            context.output.warning(&format!(
+                "{} is already protected for longer; --release removes the protection",
+                id.short()
+            ));
         }
     }
     let count = format::counted(snapshots.len() as u64, "snapshot is", "snapshots are");

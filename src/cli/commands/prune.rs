@@ -177,7 +177,7 @@ fn refuse_revoked(repository: &Repository) -> Result<(), Failure> {
     let count = format::counted(count as u64, "snapshot", "snapshots");
     Err(Failure::new(
         ErrorKind::Waiting,
-        format!("nothing is deleted: {count} of a removed key appeared later"),
+        format!("nothing is deleted: {count} signed with a removed key appeared after its removal"),
     )
     .hint("keep what you trust with `lifeboat undelete`, then run `lifeboat prune --delete-revoked`"))
 }
@@ -225,7 +225,7 @@ fn told(report: &CollectReport) -> String {
             "an earlier backup of {} is still running; run `lifeboat prune` again when it has ended\n",
             escape::text(&report.waits_for.join(", "))
         ),
-        Ending::OutOfTime => "the time is up; the next run continues\n".into(),
+        Ending::OutOfTime => "the time limit was reached; the next run continues\n".into(),
         Ending::Left => format!(
             "{} could not be deleted yet; the next run tries again\n",
             format::counted(report.packs_left, "pack", "packs")

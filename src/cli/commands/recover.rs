@@ -90,7 +90,7 @@ fn ask_for_time(context: &Context, places: &[Place]) -> CommandResult {
     };
     let time = format::rfc3339(time);
     Err(Failure::usage("recover needs --as-of TIME, a time before the damage")
-        .hint(format!("the newest losses began after this: lifeboat recover --as-of {time}")))
+        .hint(format!("to go back to just before the latest losses: lifeboat recover --as-of {time}")))
 }
 
 /// Compares each store with its state at `time`, skipping stores that were still empty then.
@@ -235,7 +235,8 @@ fn tell(
     if let Some((copied, to)) = copied {
         let objects = format::counted(copied.objects, "object", "objects");
         let (size, present) = (format::size(copied.bytes), format::count(copied.present));
-        let mut text = format!("{}: {objects} copied ({size}), {present} were there\n", escape::text(to));
+        let mut text =
+            format!("{}: {objects} copied ({size}), {present} already present\n", escape::text(to));
         text.push_str(&told_troubles(&copied.troubles));
         context.output.text(&text)?;
     }

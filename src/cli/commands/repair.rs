@@ -51,8 +51,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     }
     for name in &report.packs_lost {
         context.output.warn(&format!(
-            "pack {name} is missing or damaged, and nothing here can replace it: the next backup stores \
-             again what its sources still have, and `lifeboat check` names the rest"
+            "pack {name} is missing or damaged, and nothing here can replace it: the next backup replaces \
+             any data that the sources still have, and `lifeboat check` names the rest"
         ));
     }
     if report.decisions_dropped > 0 {

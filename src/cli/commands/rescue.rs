@@ -126,7 +126,7 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
     if !is_new {
         let (began, target) = (format::timestamp(rescue.began), escape::path(&rescue.target));
         context.output.note(&format!(
-            "continuing the rescue to {target} that was begun at {began}: what is there is compared again; \
+            "continuing the rescue to {target} that was begun at {began}: restored data is compared again; \
              --restart takes newer snapshots"
         ));
     }

@@ -106,7 +106,7 @@ fn parse_scheduler(text: &str) -> Result<Scheduler, String> {
     match text {
         "systemd" => Ok(Scheduler::Systemd),
         "cron" => Ok(Scheduler::Cron),
-        _ => Err("it is systemd or cron".into()),
+        _ => Err("expected systemd or cron".into()),
     }
 }
 
@@ -138,7 +138,7 @@ fn chosen(args: &PlaceArgs, context: &Context) -> Result<Vec<(Task, bool)>, Fail
     }
     if let Some(name) = args.names.iter().find(|name| !tasks.iter().any(|task| is_meant(name, &task.name))) {
         return Err(Failure::usage(format!("nothing called {name} is scheduled"))
-            .hint("`lifeboat schedule list` shows what is"));
+            .hint("`lifeboat schedule list` shows the scheduled tasks"));
     }
     let is_chosen =
         |task: &Task| args.names.is_empty() || args.names.iter().any(|name| is_meant(name, &task.name));

@@ -143,7 +143,11 @@ fn expect_writable(context: &Context) -> Result<(), Failure> {
     for choice in choices {
         let repository = opening::chosen(context, &choice, context.local_paths()?, Role::Writer)?;
         let begun = Session::begin(repository.client(), repository.keyring(), &host, SystemClock.now());
-        begun.map_err(|error| Failure::of(error.kind(), &error).context("no backup can be added"))?.abandon();
+        begun
+            .map_err(|error| {
+                Failure::of(error.kind(), &error).context("cannot write backups to the repository")
+            })?
+            .abandon();
     }
     Ok(())
 }
@@ -224,5 +228,7 @@ fn work_through(
         return Ok(is_whole);
     };
     let done = if done.is_empty() { "nothing yet".to_owned() } else { done.join("; ") };
-    Err(failure.also_hint(&format!("done: {done}\nfix the cause and run this again: it continues here")))
+    Err(failure.also_hint(&format!(
+        "done: {done}\nfix the cause and run this again: setup resumes at the failed step"
+    )))
 }

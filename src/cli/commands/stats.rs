@@ -66,7 +66,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         missing => {
             let missing = format::counted(missing, "chunk is", "chunks are");
             Err(Failure::new(ErrorKind::Damage, format!("{missing} in no known pack"))
-                .hint("run `lifeboat check` to find out which files lose something"))
+                .hint("run `lifeboat check` to find out which files are affected"))
         }
     }
 }

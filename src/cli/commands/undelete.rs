@@ -68,7 +68,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
                 return Err(Failure::usage(format!("no forgotten snapshot begins with {name:?}"))
                     .hint("`lifeboat undelete` lists those that can be brought back"));
             }
-            _ => return Err(Failure::usage(format!("{name:?} fits several; give more digits"))),
+            _ => return Err(Failure::usage(format!("{name:?} matches several snapshots; give more digits"))),
         }
     }
     let ids: Vec<SnapshotId> = chosen.iter().map(|snapshot| snapshot.id).collect();
@@ -120,7 +120,7 @@ fn tell(context: &Context, all: [&[SnapshotId]; 3]) -> CommandResult {
     }
     if !undecided.is_empty() {
         context.output.warn(&format!(
-            "`lifeboat prune` is in progress, and only its end shows whether {} came back in time: run \
+            "`lifeboat prune` is in progress, so it is not yet known whether {} came back in time: run \
              `lifeboat prune`, then `lifeboat snapshots`",
             short(undecided)
         ));

@@ -86,7 +86,7 @@ fn buckets(file: &DeTable<'_>, settings: &Settings, mistakes: &mut Vec<Mistake>)
         let folded = repository.s3.fold(&repository.url);
         let fault = match folded.strip_prefix("s3://") {
             Some(rest) => S3Options::parse(rest).err(),
-            None => options.map(|_| "it is for repositories at s3://".to_owned()),
+            None => options.map(|_| "these options apply only to s3:// repositories".to_owned()),
         };
         if let Some(why) = fault {
             let span = options.map_or(key.span(), Spanned::span);

@@ -323,7 +323,7 @@ fn every_mistake_is_found_at_its_place() {
         (
             "[channel.c]\ntype = 'email'\nserver = 'mail'\nfrom = 'a@b'\ntls = 'none'\nuser = \
              'u'\npassword = 'env:P'",
-            &[(5, 7, "could be read on the way", None)],
+            &[(5, 7, "could be read in transit", None)],
         ),
         (
             "[channel.m]\ntype = 'twilio'\naccount = 'A'\ntoken = 'env:T'\nfrom = \

@@ -180,10 +180,10 @@ fn files(state: &SystemState, report: &mut Report) {
     let files = state.files.iter().map(|file| {
         let remark = match (file.is_secret, file.is_cut) {
             (true, _) => "secret",
-            (_, true) => "its end is missing",
+            (_, true) => "truncated",
             _ => "",
         };
         row(&[&file.path, &format::size(file.size_bytes), &file.source, &remark])
     });
-    rows(report, "Files beside it", &["FILE", "SIZE", "SOURCE", "REMARK"], files);
+    rows(report, "Captured files", &["FILE", "SIZE", "SOURCE", "REMARK"], files);
 }

@@ -108,11 +108,11 @@ impl<'a> Job<'a> {
             let what = pieces(part).cloned().collect::<Vec<_>>().join(", ");
             let (time, newest) = (format::timestamp(part.time), self.newest.id.short());
             rehearsal.not_compared.push(format!(
-                "changes since {time} of {what}: the newest snapshot, {newest}, does not have all of it"
+                "changes to {what} since {time}: the newest snapshot, {newest}, has no complete copy"
             ));
         }
         for (what, why) in &self.lost {
-            rehearsal.find(Verdict::Partial, FILES, what, format!("no snapshot has all of it: {why}"));
+            rehearsal.find(Verdict::Partial, FILES, what, format!("no snapshot has a complete copy: {why}"));
         }
         for (name, why) in &self.clashes {
             let check = format!("database {name}");

@@ -56,7 +56,7 @@ pub fn parts(
             let sources = found.into_iter().collect();
             parts.push(Snapshot { sources, attachments: Vec::new(), ..(*older).clone() });
         }
-        told.extend(wanted.into_iter().map(|path| (path, "no snapshot has it undamaged".to_owned())));
+        told.extend(wanted.into_iter().map(|path| (path, "no snapshot has an intact copy".to_owned())));
         result.more_findings += told.len().saturating_sub(NAMED_MAX) as u64;
         for (path, why) in told.into_iter().take(NAMED_MAX) {
             result.find(Verdict::Damage, DAMAGED, path, why);

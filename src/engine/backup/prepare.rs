@@ -75,7 +75,7 @@ impl Resolved {
         let below = |roots: &RootNode| roots.children.contains_key(DIRECTORY.as_bytes());
         if self.roots.as_ref().is_some_and(below) || self.names.iter().any(|name| name == DIRECTORY) {
             return Err(BackupError::Usage(format!(
-                "/{DIRECTORY} cannot be a source beside attachments: it is where the snapshot keeps them"
+                "/{DIRECTORY} cannot be a source in a backup with attachments, which are stored there"
             )));
         }
         if self.names.is_empty() {

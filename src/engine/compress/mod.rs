@@ -44,7 +44,7 @@ pub enum CompressError {
         actual: usize,
     },
     /// A limit of the format is exceeded.
-    #[error("a zstd frame of {bytes} bytes is larger than any block may be")]
+    #[error("a zstd frame of {bytes} bytes exceeds the block size limit")]
     TooLarge {
         /// Bytes that were requested.
         bytes: usize,

@@ -93,7 +93,7 @@ impl IdentitySet {
             } else {
                 // Report only the line number, because the line may be a mistyped private key.
                 let reason = if line.starts_with("age1") || line.starts_with("ssh-") {
-                    format!("line {} is a public key; its private half is needed", number + 1)
+                    format!("line {} is a public key; the private key is needed", number + 1)
                 } else {
                     format!("line {} is not an identity", number + 1)
                 };

@@ -47,7 +47,7 @@ impl SlotRecipient {
             // The user gave a private key by mistake, so do not echo it.
             return Err(CryptoError::Recipient {
                 text: "(hidden)".into(),
-                reason: "that is a private key; give its public half".into(),
+                reason: "that is a private key; give the public key".into(),
             });
         }
         if text.starts_with("ssh-") || text.starts_with("ecdsa-") || text.starts_with("sk-") {

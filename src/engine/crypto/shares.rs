@@ -27,7 +27,7 @@ pub enum ShareError {
     Mixed,
     #[error("{needed} different shares are needed, and there are {given}")]
     TooFew { needed: u8, given: usize },
-    #[error("these shares do not give the key that was shared")]
+    #[error("these shares do not reconstruct the original key")]
     Wrong,
 }
 

@@ -43,10 +43,10 @@ impl SshIdentity {
             }));
         }
         let public = ssh::Recipient::try_from(key.clone())
-            .map_err(|_| refuse("age does not support the type of its public half"))?
+            .map_err(|_| refuse("age does not support the type of its public key"))?
             .to_string();
-        let (kind, blob) = public.split_once(' ').ok_or_else(|| refuse("its public half is damaged"))?;
-        let blob = STANDARD.decode(blob).map_err(|_| refuse("its public half is damaged"))?;
+        let (kind, blob) = public.split_once(' ').ok_or_else(|| refuse("its public key is damaged"))?;
+        let blob = STANDARD.decode(blob).map_err(|_| refuse("its public key is damaged"))?;
         let tag = STANDARD_NO_PAD.encode(&digest::digest(&digest::SHA256, &blob).as_ref()[..4]);
         Ok(Self {
             name: name.into(),

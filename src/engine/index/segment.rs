@@ -142,7 +142,7 @@ pub fn decode_segment(identities: &[Identity], object: &[u8]) -> Result<Segment,
     let Some((signed, signature)) = body.split_last_chunk::<SIGNATURE_BYTES>() else { return Err(cut) };
     let Some((head, rest)) = signed.split_first_chunk::<24>() else { return Err(cut) };
     if &head[..8] != MARK {
-        return Err(SegmentError::Rows("its mark or version is unknown"));
+        return Err(SegmentError::Rows("its magic number or version is unknown"));
     }
     let count = |at: usize| u32::from_le_bytes([head[at], head[at + 1], head[at + 2], head[at + 3]]) as usize;
     let (text_len, packs, blocks, chunks) = (count(8), count(12), count(16), count(20));

@@ -192,7 +192,9 @@ impl Judging<'_> {
         for ((snapshot, place), reasons) in self.snapshots.iter().zip(&self.places).zip(&mut self.reasons) {
             if snapshot.time > self.now {
                 reasons.push(
-                    "dated in the future: that clock was wrong, or this one is; forget it by its id".into(),
+                    "dated in the future: its host's clock was wrong, or this machine's is; forget it by \
+                     its id"
+                        .into(),
                 );
                 continue;
             }

@@ -81,7 +81,7 @@ impl Directory {
         let (mark, after) = rest.split_at(8);
         rest = after;
         if &mark[..4] != MARK || mark[4] != VERSION {
-            return Err(DirectoryError("its mark or version is unknown"));
+            return Err(DirectoryError("its magic number or version is unknown"));
         }
         let kind = ChunkKind::from_number(mark[5]).ok_or(DirectoryError("its kind is unknown"))?;
         let block_count = take_u32(&mut rest)? as usize;
@@ -111,7 +111,7 @@ fn decode_block(offset: u64, blocks: &mut &[u8], chunks: &mut &[u8]) -> Result<B
     let offset = u32::try_from(offset).map_err(|_| DirectoryError("a block is out of range"))?;
     let (frame_len, raw_len, count) = (take_u32(blocks)?, take_u32(blocks)?, take_u32(blocks)? as usize);
     if raw_len as usize > limits::BLOCK_MAX_BYTES {
-        return Err(DirectoryError("a block is larger than any may be"));
+        return Err(DirectoryError("a block exceeds the size limit"));
     }
     if chunks.len() / CHUNK_BYTES < count {
         return Err(DirectoryError("a block lists more chunks than there are"));
@@ -123,7 +123,7 @@ fn decode_block(offset: u64, blocks: &mut &[u8], chunks: &mut &[u8]) -> Result<B
         *chunks = after;
         let len = take_u32(chunks)?;
         total += u64::from(len);
-        list.push((ChunkId(id.try_into().map_err(|_| DirectoryError("an id is cut"))?), len));
+        list.push((ChunkId(id.try_into().map_err(|_| DirectoryError("an id is truncated"))?), len));
     }
     if total != u64::from(raw_len) {
         return Err(DirectoryError("a block's chunks do not fill it"));
@@ -153,7 +153,7 @@ impl Trailer {
     /// Decodes the trailer from the end of a plaintext of `plain_len` bytes.
     pub fn decode(bytes: &[u8; TRAILER_BYTES], plain_len: u64) -> Result<Self, DirectoryError> {
         if &bytes[..4] != TRAILER_MARK || bytes[4] != VERSION {
-            return Err(DirectoryError("the trailer's mark or version is unknown"));
+            return Err(DirectoryError("the trailer's magic number or version is unknown"));
         }
         let mut rest = &bytes[8..];
         let (low, high) = (take_u32(&mut rest)?, take_u32(&mut rest)?);
@@ -166,7 +166,7 @@ impl Trailer {
             return Err(DirectoryError("the trailer points past the end"));
         }
         if trailer.directory_len as usize > limits::PACK_DIRECTORY_MAX_BYTES {
-            return Err(DirectoryError("it is longer than a directory may be"));
+            return Err(DirectoryError("it exceeds the size limit for a pack directory"));
         }
         Ok(trailer)
     }

@@ -28,7 +28,7 @@ pub enum PackError<E: std::error::Error + 'static> {
     Block(#[source] CompressError),
     #[error("chunk {0} does not match its id")]
     Chunk(ChunkId),
-    #[error("no pack can be {0} bytes long")]
+    #[error("{0} bytes is not a valid pack size")]
     Length(u64),
 }
 

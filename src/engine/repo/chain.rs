@@ -100,7 +100,7 @@ fn lost_path(dir: &Path, host: &str, id: &SnapshotId) -> PathBuf {
 pub enum ChainError {
     #[error("the host's earlier snapshots cannot be listed")]
     Store(#[source] StoreError),
-    #[error("the head of the host's chain cannot be kept")]
+    #[error("cannot record the host's newest snapshot")]
     Local(#[source] SysError),
 }
 

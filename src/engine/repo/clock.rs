@@ -22,7 +22,9 @@ pub fn is_impossible(now: Timestamp) -> bool {
 pub fn behind(now: Timestamp, known: impl Iterator<Item = Timestamp>) -> Option<String> {
     let says = format!("this machine's clock says {}", format::timestamp(now));
     if is_impossible(now) {
-        return Some(format!("{says}, which is wrong: set it, or new snapshots will be taken for old ones"));
+        return Some(format!(
+            "{says}, which is wrong: set it, or new snapshots will be mistaken for old ones"
+        ));
     }
     let latest = known.max().filter(|latest| latest.seconds > now.seconds + HOUR_SECONDS)?;
     let latest = format::timestamp(latest);

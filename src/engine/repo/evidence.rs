@@ -264,7 +264,10 @@ fn decode<T: DeserializeOwned>(
         return Err(damaged(format!("it was written as {:?} and has another name now", record.key)));
     }
     if !signer.allows_host(&record.host) {
-        return Err(damaged(format!("it says that host {:?} wrote it, who did not sign it", record.host)));
+        return Err(damaged(format!(
+            "it claims to be from host {:?}, but that host did not sign it",
+            record.host
+        )));
     }
     Ok(Verified { record, signer })
 }

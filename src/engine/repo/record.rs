@@ -102,7 +102,8 @@ pub fn decode_for<T: DeserializeOwned>(
     context: &str,
     text: &[u8],
 ) -> Result<(T, Certificate), RecordError> {
-    let end = text.iter().position(|byte| *byte == b'\n').ok_or(RecordError::Shape("it has one line"))?;
+    let end =
+        text.iter().position(|byte| *byte == b'\n').ok_or(RecordError::Shape("it has no signature line"))?;
     let (body, seal) = text.split_at(end + 1);
     let seal: Seal = serde_json::from_slice(seal).map_err(RecordError::Json)?;
     let certificate = seal.certificate.verify(root, repository).map_err(RecordError::Certificate)?;

@@ -35,8 +35,8 @@ pub enum RevokeError {
     )]
     Busy { machine: String },
     #[error(
-        "this key was removed from the repository, so it can change nothing there; its slot came back with a \
-         replica that missed the deletion: remove it again with another key"
+        "this key was removed from the repository, so it cannot make changes; its slot came back with a \
+         replica that missed the deletion: remove the slot again with another key"
     )]
     Revoked,
 }

@@ -71,8 +71,8 @@ impl IndexedRepository {
             found.iter().for_each(|(pack, directory)| rows.add_pack(*pack, directory));
             self.index().add_undescribed(&mut rows);
             self.repository().listener().warn(&format!(
-                "the index in the repository lacks {}, read by their own directories now; run \
-                 `lifeboat check`",
+                "the index in the repository lacks {}, found by searching the store instead; run `lifeboat \
+                 check`",
                 format::counted(found.len() as u64, "pack", "packs")
             ));
         }

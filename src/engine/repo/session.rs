@@ -67,8 +67,8 @@ pub enum SessionError {
     #[error("another object has the name of this snapshot; run the backup again")]
     Taken,
     #[error(
-        "the key of this backup was removed from the repository, so what it signs does not count; have a \
-         restorer add a new one with `lifeboat key add`"
+        "the key of this backup was removed from the repository, so its signatures are no longer valid; \
+         have a restorer add a new key with `lifeboat key add`"
     )]
     Revoked,
     #[error(

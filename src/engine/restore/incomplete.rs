@@ -50,7 +50,7 @@ impl Walk<'_> {
     pub(super) fn note_fault(&mut self, entry: &Entry) {
         if let Some(fault) = &entry.fault {
             let spared = if self.options.delete && entry.kind == EntryKind::Dir {
-                "; so nothing that is in it now is deleted"
+                "; so none of its current contents are deleted"
             } else {
                 ""
             };

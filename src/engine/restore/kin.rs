@@ -47,7 +47,7 @@ impl Walk<'_> {
                 let path = show_path(&self.found.items.path(item));
                 self.found.warnings.push(format!(
                     "{path} has hard links at the target that the snapshot does not have: it becomes a \
-                    separate file, and they keep their contents"
+                     separate file, and the other links keep their contents"
                 ));
             }
         }

@@ -234,7 +234,10 @@ impl Run<'_> {
             Err(error) if lacks_links(error.io_kind()) => {
                 self.copy_file(&dir, number, &from, first)?;
                 if error.io_kind() != io::ErrorKind::CrossesDevices {
-                    self.note_incomplete(number, format!("it is a separate file now: {}", error.source));
+                    self.note_incomplete(
+                        number,
+                        format!("restored as a separate file, not a hard link: {}", error.source),
+                    );
                 }
             }
             linked => linked?,

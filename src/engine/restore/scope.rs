@@ -154,7 +154,7 @@ pub(super) fn lies_below(path: &[u8], directory: &[u8]) -> bool {
 /// Rejects invalid, repeated or unsorted names.
 pub(super) fn check_names(entries: &[Entry]) -> Result<(), &'static str> {
     if entries.iter().any(|entry| check_name(&entry.name).is_err()) {
-        return Err("the directory has a name that leads elsewhere: the snapshot was forged");
+        return Err("the directory has an entry with an unsafe name: the snapshot was forged");
     }
     if entries.windows(2).any(|pair| pair[0].name >= pair[1].name) {
         return Err("the directory has a name twice or out of order: the snapshot was forged");

@@ -42,8 +42,8 @@ pub enum StoreError {
     #[error("{location}: no permission to {action} {key}; {}", rights(location))]
     Denied { location: String, key: String, action: &'static str },
     #[error(
-        "{location}: {key} is locked until {until} ({mode} mode): nobody can delete it or shorten that \
-         before then; what a plain delete hides comes back with `lifeboat recover`"
+        "{location}: {key} is locked until {until} ({mode} mode): nobody can delete it or shorten the lock \
+         before then; a plain delete only hides it, and `lifeboat recover` brings it back"
     )]
     Locked {
         location: String,
@@ -59,7 +59,7 @@ pub enum StoreError {
     Io { location: String, key: String, action: &'static str, source: io::Error },
     #[error(
         "{location}: {key} is in cold storage ({class}) and cannot be read before it is warmed up; \
-        `lifeboat restore --plan` lists what is cold, `restore --warm-up` asks for it"
+         `lifeboat restore --plan` lists the cold packs, `restore --warm-up` requests them"
     )]
     Cold { location: String, key: String, class: Box<str> },
     #[error("{location}: too many requests (while trying to {action} {key}); run again later")]

@@ -68,8 +68,8 @@ impl PastStore {
 
     fn refuse<'a, T: Send + 'a>(&'a self) -> StoreFuture<'a, T> {
         let why = format!(
-            "it is shown as it was at {}, and the past cannot be changed; leave out --as-of, or bring it \
-            back with `lifeboat recover`",
+            "the repository is shown as it was at {}, which is read-only; leave out --as-of, or bring that \
+             state back with `lifeboat recover`",
             self.shown
         );
         let error = StoreError::Unsupported { location: self.location(), why };

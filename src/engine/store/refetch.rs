@@ -78,7 +78,7 @@ pub fn get_settled(client: &Client, key: &Key, max_bytes: u64) -> Result<Bytes, 
         location: client.location(),
         key: key.to_string(),
         action: "read",
-        source: io::Error::other("it reads differently every time"),
+        source: io::Error::other("every read returns different data"),
     })
 }
 

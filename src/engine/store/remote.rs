@@ -246,7 +246,7 @@ impl RemoteStore {
             location: self.location(),
             key: key.to_string(),
             action: "read back",
-            source: io::Error::other("it reads differently every time"),
+            source: io::Error::other("every read returns different data"),
         })
     }
 

@@ -89,7 +89,7 @@ impl Finished {
     pub fn describe(&self) -> String {
         let what = match self.cut {
             Some(Cut::TimedOut) => {
-                format!("was ended after {:.1} s, its time limit", self.elapsed.as_secs_f64())
+                format!("was stopped after {:.1} s, its time limit", self.elapsed.as_secs_f64())
             }
             Some(Cut::Interrupted) => "was interrupted".to_owned(),
             None => self.ending.to_string(),

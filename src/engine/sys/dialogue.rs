@@ -80,7 +80,9 @@ impl Dialogue {
     }
 
     pub fn say(&mut self, text: &str) -> io::Result<()> {
-        let Some(stdin) = &mut self.stdin else { return Err(io::Error::other("it no longer listens")) };
+        let Some(stdin) = &mut self.stdin else {
+            return Err(io::Error::other("the program's standard input is closed"));
+        };
         match stdin.write_all(text.as_bytes()).and_then(|()| stdin.flush()) {
             // The program has exited. Report its standard error rather than the broken pipe.
             Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Err(self.untimely_end()),
@@ -103,7 +105,7 @@ impl Dialogue {
                 return Ok(line);
             }
             if self.buffer.len() - self.at > LINE_MAX_BYTES {
-                return Err(io::Error::other(format!("{} prints an endless line", self.program)));
+                return Err(io::Error::other(format!("{} printed a line that is too long", self.program)));
             }
             self.buffer.drain(..self.at);
             self.at = 0;
@@ -134,7 +136,7 @@ impl Dialogue {
             if self.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
                 return Err(io::Error::new(
                     io::ErrorKind::TimedOut,
-                    format!("{} takes longer than its time limit", self.program),
+                    format!("{} exceeded its time limit", self.program),
                 ));
             }
             if is_readable(self.stdout.as_fd(), &self.interrupt)? {
@@ -179,7 +181,7 @@ impl Dialogue {
                 return Ok(Ending::of(status));
             }
             if self.interrupt.is_set() || self.deadline.is_some_and(|deadline| Instant::now() >= deadline) {
-                return Err(io::Error::other(format!("{} does not end", self.program)));
+                return Err(io::Error::other(format!("{} did not exit", self.program)));
             }
             thread::sleep(Duration::from_millis(2));
         }

@@ -140,7 +140,7 @@ pub enum HttpError {
     #[error("the request to {place} cannot be made: {why}")]
     Request { place: String, why: String },
     /// The certificate file cannot be used.
-    #[error("no certificates can be taken from {}: {why}", show_path(path.as_os_str().as_encoded_bytes()))]
+    #[error("cannot load certificates from {}: {why}", show_path(path.as_os_str().as_encoded_bytes()))]
     Certificates { path: PathBuf, why: String },
     #[error("the host of {place} is not found: {why}")]
     Resolve { place: String, why: String },
@@ -157,7 +157,7 @@ pub enum HttpError {
         is_connected: bool,
     },
     /// The connection ended before a response came, or the response is invalid.
-    #[error("{place} took the request but gave no answer: {why}")]
+    #[error("{place} accepted the request but gave no answer: {why}")]
     Lost {
         place: String,
         /// How the connection ended, or what came instead of a response.
@@ -352,7 +352,11 @@ fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, HttpError> {
             _ => continue,
         }
     }
-    if found.is_empty() { Err(failed("there is none in it (it must be PEM)".into())) } else { Ok(found) }
+    if found.is_empty() {
+        Err(failed("the file contains no certificate (it must be PEM)".into()))
+    } else {
+        Ok(found)
+    }
 }
 
 /// The reason for a TLS error, if it was one.

@@ -84,7 +84,7 @@ pub enum JournalError {
         what: &'static str,
     },
     /// The body cannot be serialised, or is too long.
-    #[error("the journal {} cannot take a line: {why}", shown(path))]
+    #[error("cannot append to the journal {}: {why}", shown(path))]
     Body { path: PathBuf, why: String },
     #[error(transparent)]
     Sys(SysError),
@@ -156,7 +156,7 @@ impl Journal {
     pub fn append<T: Serialize>(&mut self, time: Timestamp, body: &T) -> Result<u64, JournalError> {
         let refused = |why: String| JournalError::Body { path: self.path.clone(), why };
         if self.is_broken {
-            return Err(refused("an earlier one could not be written completely".into()));
+            return Err(refused("an earlier line could not be written completely".into()));
         }
         let prev = hex::encode(&self.last);
         let unhashed = Unhashed { seq: self.next, prev: &prev, time, body };
@@ -166,7 +166,7 @@ impl Journal {
         let hash = *blake3::hash(&line).as_bytes();
         line.extend_from_slice(format!("{HASH_FIELD}{}\"}}\n", hex::encode(&hash)).as_bytes());
         if line.len() > JOURNAL_LINE_MAX_BYTES || self.length + line.len() as u64 > JOURNAL_MAX_BYTES {
-            return Err(refused(format!("{} bytes are too many", line.len())));
+            return Err(refused(format!("a line of {} bytes is too long", line.len())));
         }
         if let Err(error) = self.file.write_all(&line).and_then(|()| self.file.sync_data()) {
             let undone = self.file.set_len(self.length).and_then(|()| self.file.sync_data());
@@ -227,7 +227,7 @@ fn parse(text: &[u8], previous: &Hash, number: u64) -> Result<(Record, Hash), &'
     object.push(b'}');
     let line: Line<'_> = serde_json::from_slice(&object).map_err(|_| "is not a line of a journal")?;
     if line.seq != number {
-        return Err("does not have its number: lines were dropped, added or moved");
+        return Err("has the wrong sequence number: lines were dropped, added or moved");
     }
     if hex::decode::<HASH_BYTES>(line.prev).as_ref() != Some(previous) {
         return Err("does not follow the line before it");
@@ -353,7 +353,7 @@ mod tests {
         let (_dir, path) = written(1);
         let (mut journal, _) = Journal::open(&path).unwrap();
         let error = journal.append(NOW, &"x".repeat(JOURNAL_LINE_MAX_BYTES)).unwrap_err();
-        assert!(error.to_string().contains("too many"), "{error}");
+        assert!(error.to_string().contains("is too long"), "{error}");
         journal.append(NOW, &"short").unwrap();
         assert_eq!(read(&path).unwrap().records.len(), 2);
     }

@@ -52,7 +52,7 @@ pub fn check(health: &Health, limits: Limits) -> (State, String) {
         });
     }
     if health.jobs.is_empty() {
-        return (State::Unknown, line(State::Unknown, "there is no job to look at"));
+        return (State::Unknown, line(State::Unknown, "there is no job to check"));
     }
     if said.is_empty() {
         let each = |job: &JobHealth| {

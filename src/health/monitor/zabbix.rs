@@ -30,7 +30,7 @@ pub fn send(server: &str, host: &str, document: &str) -> Result<(), String> {
     if answer["response"] == "success" && info.contains("failed: 0") {
         return Ok(());
     }
-    Err(format!("it did not take the value for the item {KEY} of the host {host} ({info})"))
+    Err(format!("it did not accept the value for the item {KEY} of the host {host} ({info})"))
 }
 
 /// Tries every address of the server: `localhost` often has two, and the server listens only on one.

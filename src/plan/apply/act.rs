@@ -322,8 +322,8 @@ fn nothing_survives(plan: &str, step: &str) -> Result<(), StepError> {
         Ok(())
     } else {
         Err(StepError::waiting(format!(
-            "an earlier run was interrupted during this step, and its programs still run (process {}); \
-             wait for them or end them, then apply the plan again",
+            "an earlier run was interrupted during this step, and its programs are still running (process \
+             {}); wait for them or stop them, then apply the plan again",
             alive.join(", ")
         )))
     }
@@ -361,7 +361,7 @@ fn place_of_file<'p>(
     make: bool,
 ) -> Result<Option<(TargetDir, &'p [u8])>, StepError> {
     let mut names: Vec<&[u8]> = path.split('/').filter(|name| !name.is_empty()).map(str::as_bytes).collect();
-    let Some(name) = names.pop() else { return Err(StepError::failed(format!("{path} names no file"))) };
+    let Some(name) = names.pop() else { return Err(StepError::failed(format!("{path} is not a file path"))) };
     let target = Target::create(root.as_ref())?;
     let directory = if make && !names.is_empty() { target.make_dirs(&names) } else { target.dir(&names) };
     match directory {

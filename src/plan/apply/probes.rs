@@ -163,7 +163,7 @@ fn compare_all(runner: &Runner<'_>, paths: &[Compared], exclude: &[String]) -> R
         more => format!(" and {more} more"),
     };
     differences.truncate(TOLD);
-    Err(StepError::failed(format!("not as in the snapshot: {}{more}", differences.join(", "))))
+    Err(StepError::failed(format!("different from the snapshot: {}{more}", differences.join(", "))))
 }
 
 /// Compares one path byte for byte, ignoring extra files in the target.

@@ -138,7 +138,7 @@ fn no_server(making: &Making<'_>, dump: &Attachment, engine: Engine) -> String {
     let version = dump.version.as_deref().unwrap_or("an unknown version");
     let (program, which) = match engine {
         Engine::Postgres => ("postgres, initdb and pg_ctl", "of that version or a newer one"),
-        Engine::PostgresBase => ("postgres and pg_ctl", "of just that major version"),
+        Engine::PostgresBase => ("postgres and pg_ctl", "of exactly that major version"),
         Engine::Mysql => ("MySQL's own mysqld", "with its client"),
         _ => ("mariadbd or mysqld", "with its client"),
     };

@@ -172,8 +172,8 @@ fn warnings(content: &Content, missing: Vec<String>, cold: &[WarmUp]) -> Vec<Str
         .collect();
     if !cold.is_empty() {
         warnings.push(format!(
-            "{} in cold storage must be warmed up first; `lifeboat plan apply --warm-up` asks the store \
-             for it, which charges for that, and waits",
+            "{} in cold storage must be warmed up first; `lifeboat plan apply --warm-up` requests the \
+             warm-up (for a fee) and waits",
             counted(cold.len() as u64, "pack", "packs")
         ));
     }

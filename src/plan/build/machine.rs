@@ -155,8 +155,8 @@ impl Machine {
                 let size_bytes = disk.size_bytes;
                 let identity = if found.is_anonymous() {
                     self.warnings.push(format!(
-                        "{} has no serial number, so it is known only by its device node, which may \
-                             be another disk's after a restart",
+                        "{} has no serial number, so it is known only by its device node, which may refer \
+                         to another disk after a restart",
                         disk.path
                     ));
                     found.clone()

@@ -37,7 +37,8 @@ fn name(text: &str) -> Result<(), String> {
     if text.len() <= 64 && !text.starts_with(['.', '-']) && text.chars().all(fits) {
         return Ok(());
     }
-    Err("a name has at most 64 letters, digits, `.`, `_` and `-`, and begins with no dot or dash".into())
+    Err("a name has at most 64 letters, digits, `.`, `_` and `-`, and does not begin with a dot or dash"
+        .into())
 }
 
 fn path(text: &str) -> Result<(), String> {

@@ -285,7 +285,7 @@ impl Engine<'_> {
             unreached => {
                 let is_unheard = unreached.is_some() && told.is_empty();
                 if let Some(why) = unreached {
-                    let so = if is_unheard { "nobody was reached, so nobody is waited for: " } else { "" };
+                    let so = if is_unheard { "nobody was reached, so the step does not wait: " } else { "" };
                     self.context.watcher.note(&format!("step {path}: {so}{why}"));
                 }
                 self.people(scope, step, path, (values, is_unheard))

@@ -229,7 +229,7 @@ pub fn condition_text(condition: &Condition, values: &Value) -> String {
         },
         Condition::Http(one) => format!("{} answers as expected", call(one, values)),
         Condition::Tcp(address) => format!("something listens at {}", address.preview(values)),
-        Condition::File(file) => format!("there is {}", file.preview(values)),
+        Condition::File(file) => format!("{} exists", file.preview(values)),
         Condition::Expression(expression) => expression.text.clone(),
     }
 }
@@ -264,7 +264,8 @@ pub fn plan(
 ) -> Result<Vec<PlannedStep>, RunbookError> {
     let state = RunState::begin(header.clone(), Default::default());
     let unknown = |what: &str| RunbookError::Record { run: header.run.clone(), what: what.into() };
-    let runbook = runbooks.get(&header.runbook).ok_or_else(|| unknown("it lacks its own runbook"))?;
+    let runbook =
+        runbooks.get(&header.runbook).ok_or_else(|| unknown("it does not contain the run's runbook"))?;
     let inputs: Map<String, Value> = header.inputs.clone().into_iter().collect();
     let scope = Scope { runbook, prefix: String::new(), inputs, depth: 0 };
     let planner = Planner { state: &state, runbooks, is_drill: header.mode == Mode::Drill };

@@ -97,8 +97,9 @@ pub fn carry_out(
 ) -> Result<(Reached, RunState), RunbookError> {
     let runbooks = read::read_all(&state.header.texts);
     let unknown = |what: String| RunbookError::Record { run: state.header.run.clone(), what };
-    let runbook =
-        runbooks.get(&state.header.runbook).ok_or_else(|| unknown("it lacks its own runbook".into()))?;
+    let runbook = runbooks
+        .get(&state.header.runbook)
+        .ok_or_else(|| unknown("it does not contain the run's runbook".into()))?;
     let inputs: Map<String, Value> = state.header.inputs.clone().into_iter().collect();
     let log = Log::new(journal, state, context.clock, context.watcher);
     let engine = Engine { log: &log, context, runbooks: &runbooks, stop: Interrupt::default() };

@@ -301,7 +301,7 @@ fn unseen(alive: &[u32]) -> String {
         return "the run was interrupted during this step, so it may or may not be done".to_owned();
     }
     let pids = alive.iter().map(u32::to_string).collect::<Vec<_>>().join(", ");
-    format!("its programs still run (process {pids}), so it may or may not be done")
+    format!("its programs are still running (process {pids}), so it may or may not be done")
 }
 
 enum Due {

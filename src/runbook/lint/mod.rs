@@ -124,7 +124,7 @@ fn sense(step: &Step, context: &Context) -> Vec<Mistake> {
         if step.timeout.is_none() {
             let text = format!("step {} waits for people without a time limit", step.id);
             say(Mistake::warning(here(), text)
-                .expected("a `timeout`, and `escalate` or `on_timeout` for what then"));
+                .expected("a `timeout`, and `escalate` or `on_timeout` for when it expires"));
         }
         if step.timeout.is_none() && asking.escalate.is_some() {
             say(Mistake::at(here(), format!("step {} never escalates: it has no `timeout`", step.id)));
@@ -195,7 +195,8 @@ fn pasting(step: &Step, what: &What) -> Option<Mistake> {
             let is_script = arguments.iter().any(|word| word.text == "-c");
             let filled = arguments.iter().skip(1).find(|word| !word.is_plain())?;
             (is_shell && is_script).then(|| {
-                let text = format!("step {} inserts a text into a shell command, which may run it", step.id);
+                let text =
+                    format!("step {} inserts text into a shell command, where it could run as code", step.id);
                 Mistake::at(filled.span.clone(), text).expected(advice)
             })
         }

@@ -93,7 +93,7 @@ fn mistakes_of_meaning_are_told_with_their_lines() {
             run = [\"sh\", \"-c\", \"rm {{ run.id }}\"]"
                 .into(),
             4,
-            "inserts a text into a shell",
+            "inserts text into a shell",
         ),
         (
             "[[step]]\nid = \"a\"\nkind = \"command\"\n\

@@ -262,7 +262,7 @@ fn gaps(read: &Read, rto: Option<Duration>, recovered: Option<Duration>) -> Vec<
                 gaps.push(format!("step {step} was in doubt after an interruption; {what} ({how})"));
             }
             Record::PassedOver { operator, host, why: None, .. } => {
-                gaps.push(format!("the claim of {operator} on {host} was passed over without a reason"));
+                gaps.push(format!("the claim of {operator} on {host} was overridden without a reason"));
             }
             Record::Ignored { answer, why } => {
                 gaps.push(format!("an answer of {} did not count: {why}", answer.by));

@@ -17,7 +17,7 @@ pub fn line(entry: &Entry) -> String {
         }
         Record::PassedOver { run, operator, host, why } => {
             let why = why.as_deref().unwrap_or("no reason was given");
-            format!("the claim of {operator} on {host} (run {run}) was passed over: {why}")
+            format!("the claim of {operator} on {host} (run {run}) was overridden: {why}")
         }
         Record::Resumed { operator, host } => format!("{operator} resumed it on {host}"),
         Record::Intent { step, attempt, kind, title, .. } => {
@@ -25,7 +25,7 @@ pub fn line(entry: &Entry) -> String {
             format!("{step}: {kind}: {title}{again}")
         }
         Record::Retrying { step, error, after_ms } => {
-            format!("{step}: failed, again in {}: {error}", seconds(*after_ms as f64 / 1000.0))
+            format!("{step}: failed, retrying in {}: {error}", seconds(*after_ms as f64 / 1000.0))
         }
         Record::Asked { step, ask } => {
             let what = match ask.kind {
@@ -70,7 +70,7 @@ pub fn line(entry: &Entry) -> String {
                 format!("halted at {step}: {why}")
             }
         }
-        Record::RollingBack { step } => format!("{step} failed: what was done is being undone"),
+        Record::RollingBack { step } => format!("{step} failed: rolling back"),
         Record::Finished { end, why, by } => {
             let by = by.as_ref().map(|by| format!(" by {by}")).unwrap_or_default();
             format!("the run is over: {}{by}{}", end.as_str(), because(why))
@@ -93,7 +93,7 @@ pub fn document(report: &Report) -> Document {
     let told = |step: &StepReport| Some(format!("{}: {}", step.step, step.summary.as_ref()?));
     let back: Vec<String> = report.steps.iter().filter_map(told).collect();
     if !back.is_empty() {
-        document.add("What came back", Body::Lines(back));
+        document.add("What was recovered", Body::Lines(back));
     }
     let phases = report.phases.iter();
     let rows = phases.map(|phase| vec![phase.phase.into(), phase.steps.to_string(), seconds(phase.seconds)]);

@@ -199,9 +199,9 @@ fn start(
 fn give_up(name: &str, elapsed: Duration, limit: Duration) -> CollectorReport {
     let is_late = elapsed >= limit;
     let why = if is_late {
-        format!("it did not end within {} s and was left behind", limit.as_secs())
+        format!("it did not finish within {} s and was abandoned", limit.as_secs())
     } else {
-        "it ended without an answer".to_owned()
+        "it ended without a result".to_owned()
     };
     CollectorReport {
         name: name.to_owned(),

@@ -117,7 +117,7 @@ impl Probe {
                     self.warn(format!("`{}` {report}", call.display()));
                 }
                 if is_cut {
-                    self.warn(format!("`{}` printed too much; its end is missing", call.display()));
+                    self.warn(format!("`{}` printed too much; the output is truncated", call.display()));
                 }
                 if output.is_empty() {
                     return None;
@@ -146,7 +146,7 @@ impl Probe {
         match self.machine.read(path, limits::SYSTEM_FILE_MAX_BYTES, false) {
             Ok(read) => {
                 if read.is_cut {
-                    self.warn(format!("{path} is too long; its end is missing"));
+                    self.warn(format!("{path} is too long, and is truncated"));
                 }
                 let text = String::from_utf8_lossy(&read.bytes).into_owned();
                 self.keep(kept_path(path), path.to_owned(), read, is_secret);

@@ -55,7 +55,7 @@ fn a_collector_that_hangs_is_left_behind_and_the_others_are_not_held_up() {
     );
     assert!(begun.elapsed() < Duration::from_secs(30));
     assert_eq!(outcome(&captured.state, "accounts"), Some(Outcome::TimedOut));
-    assert!(warnings(&captured.state, "accounts").contains("left behind"));
+    assert!(warnings(&captured.state, "accounts").contains("abandoned"));
     assert_eq!(captured.state.host.name, "left");
 }
 
@@ -94,7 +94,7 @@ fn a_program_that_takes_too_long_is_told_apart_and_what_it_printed_is_used() {
         is_cut: true,
         status: None,
         is_timed_out: true,
-        report: "was ended after 1.0 s, its time limit".into(),
+        report: "was stopped after 1.0 s, its time limit".into(),
     };
     let mut machine = Scripted::default().holds("/var/lib/dpkg/status", b"");
     machine.programs.insert("dpkg-query", Box::new(slow));
@@ -102,7 +102,7 @@ fn a_program_that_takes_too_long_is_told_apart_and_what_it_printed_is_used() {
     assert_eq!(outcome(&state, "packages"), Some(Outcome::TimedOut));
     assert_eq!(state.packages.installed.len(), 1);
     let said = warnings(&state, "packages");
-    assert!(said.contains("time limit") && said.contains("its end is missing"), "{said}");
+    assert!(said.contains("time limit") && said.contains("truncated"), "{said}");
 }
 
 /// Output that malicious or broken programs might print.
@@ -185,7 +185,7 @@ fn whatever_programs_print_and_files_hold_is_survived_within_bounds() {
         let document = captured.state.to_json().unwrap();
         assert_eq!(SystemState::from_json(&document, "capture").unwrap(), captured.state);
         for report in &captured.state.collectors {
-            assert_ne!(report.warnings, ["it ended without an answer"], "{} panicked", report.name);
+            assert_ne!(report.warnings, ["it ended without a result"], "{} panicked", report.name);
         }
     }
 }

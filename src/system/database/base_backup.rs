@@ -26,7 +26,8 @@ impl Source {
         for name in self.ask(psql(server, "postgres"), databases)?.lines() {
             // A replication user may not have access to every database.
             let found = self.ask(psql(server, name), query);
-            let found = found.unwrap_or_else(|_| format!("any in {name} (which cannot be queried)"));
+            let found =
+                found.unwrap_or_else(|_| format!("any such tables in {name} (which cannot be queried)"));
             tables.extend(found.lines().map(str::to_owned));
         }
         let what = "unlogged tables are restored EMPTY (`method = \"dump\"` keeps their rows)";
@@ -76,7 +77,7 @@ impl Source {
         sink.put(file(FILE, "cluster", "cluster"), &mut output).map_err(fault(FILE))?;
         into.position = position(&output.last_words());
         if into.position.is_none() {
-            sink.warn(&format!("database {}: pg_basebackup did not tell its position", self.spec.name));
+            sink.warn(&format!("database {}: pg_basebackup did not report its WAL position", self.spec.name));
         }
         let mut manifest = Manifest::of(into);
         manifest.restore = vec![

@@ -301,7 +301,11 @@ fn counts(session: &mut Session) -> Result<BTreeMap<String, String>, ContributeE
         let answer = session.ask(&format!("SELECT ({})", group.join("), (")))?;
         let numbers: Vec<&str> = answer.split('|').collect();
         if numbers.len() != group.len() {
-            return Err(ContributeError(format!("psql counts {} of {} tables", numbers.len(), group.len())));
+            return Err(ContributeError(format!(
+                "psql counted the rows of {} of {} tables",
+                numbers.len(),
+                group.len()
+            )));
         }
         counts.extend(group.iter().cloned().zip(numbers.into_iter().map(str::to_owned)));
     }

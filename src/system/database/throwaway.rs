@@ -213,7 +213,7 @@ impl Throwaway {
         let (base, dir, port) = (self.base(), self.directory(), self.port.to_string());
         let words = ["sh", "-c", &script, "sh", &base, &dir, &self.account, bin, &port, self.engine.name()];
         let id = format!("database:{}:server", self.name);
-        let title = format!("start a server of its own for {} at {} port {}", self.name, dir, self.port);
+        let title = format!("start a temporary server for {} at {} port {}", self.name, dir, self.port);
         Action {
             check: Some(Check::Succeeds(self.asks())),
             volatile: true,

@@ -152,7 +152,8 @@ pub fn diff(old: &SystemState, new: &SystemState, names: (&str, &str)) -> Result
             severity: Severity::Info,
             old: Some(old.root.clone()),
             new: Some(new.root.clone()),
-            meaning: "One side is a directory: disks, the kernel's network and what runs are not compared.",
+            meaning: "One side is a directory: disks, the kernel's network and running services are not \
+                      compared.",
         });
     }
     changes.sort_by(|left, right| (right.severity, &left.path).cmp(&(left.severity, &right.path)));

@@ -242,7 +242,7 @@ impl Maker<'_> {
         let script = "efibootmgr -v | grep -qi -- \"$0\" && exit 0; \
                       efibootmgr --quiet --create --disk \"$1\" --part \"$2\" \
                       --label \"$3\" --loader \"$4\" || \
-                      echo 'the firmware took no entry; it will start the removable path' >&2";
+                      echo 'the firmware accepted no boot entry; it will use the removable-media path' >&2";
         let (node, number) = (disk(&name), number.to_string());
         let command = CommandLine::new(["sh", "-c", script, uuid, &node, &number, &entry.label, loader]);
         Some((format!("tell the firmware to start {}", entry.label), command))

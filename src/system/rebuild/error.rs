@@ -16,7 +16,8 @@ pub enum RebuildError {
     #[error("{what} appears twice in the mapping of disks; each disk can replace only one")]
     MappedTwice { what: String },
     #[error(
-        "{target} is protected and is never written to; take another disk, or unprotect it in the plan file"
+        "{target} is protected and is never written to; choose another disk, or unprotect it in the plan \
+         file"
     )]
     Protected { target: String },
     #[error("the captured state does not describe the {what} ({why}), so they cannot be recreated")]
@@ -31,7 +32,7 @@ pub enum RebuildError {
     TooSmall { target: String, disk: String, needed_bytes: u64, size_bytes: u64, hint: String },
     #[error(
         "{target} has sectors of {sector_bytes} bytes, and partition {number} of {disk} does not begin or \
-         end on one of them; take a disk with sectors of 512 bytes"
+         end on a sector boundary; use a disk with sectors of 512 bytes"
     )]
     Alignment { target: String, disk: String, number: u32, sector_bytes: u32 },
     #[error(

@@ -17,7 +17,7 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
     let mut add = |id: &str, title: &str, operation: Operation| {
         rebuild.actions.push(step(id, title, operation, &needs));
     };
-    add("skeleton", "make the directories that the kernel fills", skeleton(stack.root));
+    add("skeleton", "make the mount points for virtual file systems", skeleton(stack.root));
     tables(stack, &mut add);
     for here in &stack.options.interfaces {
         interface(stack, here, &mut add)?;
@@ -145,7 +145,7 @@ fn interface(
         };
         add(
             &format!("network:{name}:{path}"),
-            &format!("name the new address of {name} in {path}"),
+            &format!("set the new address of {name} in {path}"),
             operation,
         );
     }

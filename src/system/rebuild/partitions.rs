@@ -26,7 +26,7 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
 }
 
 fn attach(mapped: &Mapped) -> Action {
-    let title = format!("take {} as {}", mapped.to.place, mapped.to.name);
+    let title = format!("use {} as {}", mapped.to.place, mapped.to.name);
     let operation = Operation::Attach(mapped.to.clone());
     Action {
         volatile: true,
@@ -49,7 +49,7 @@ fn partition(
         CommandLine::new(["sh", "-c", SETTLE]),
     ];
     let name = &mapped.to.name;
-    let title = format!("partition {name} as {} was", device.name);
+    let title = format!("partition {name} like {}", device.name);
     Ok(Action {
         destroys: vec![name.clone()],
         needs: vec![format!("attach:{name}")],

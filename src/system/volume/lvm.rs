@@ -104,6 +104,6 @@ fn volume(listed: &str) -> Result<Volume, VolumeError> {
     let mut rows: Vec<Volume> = report.report.into_iter().flat_map(|rows| rows.lv).collect();
     match rows.len() {
         1 => Ok(rows.remove(0)),
-        count => Err(wrong(format!("it names {count} logical volumes"))),
+        count => Err(wrong(format!("it lists {count} logical volumes"))),
     }
 }

@@ -89,8 +89,8 @@ pub enum VolumeError {
     Local { what: String, source: SysError },
     /// The record of a killed run is damaged.
     #[error(
-        "{path:?} lists the snapshots that a killed run left, and cannot be read: remove them, then this \
-         file"
+        "{path:?} lists the snapshots that a killed run left, and cannot be read: remove those snapshots \
+         by hand, then delete this file"
     )]
     Record { path: PathBuf, source: io::Error },
 }

@@ -11,7 +11,8 @@ use crate::runbook::library;
 use crate::text::escape::{self, shell};
 use crate::text::format;
 
-const WHICH: &str = "say which one is for this machine; `rescue` restores every host with any of them";
+const WHICH: &str =
+    "choose the configuration for this machine; `rescue` can restore every host with any of them";
 
 /// Picks the lost host: `named`, else the only candidate, else this machine, else the user is asked.
 pub fn lost(
@@ -28,7 +29,7 @@ pub fn lost(
         }
         let there = if hosts.is_empty() { "none".to_owned() } else { hosts.join(", ") };
         return Err(Failure::usage(format!("the repository has no configuration of host {named}"))
-            .hint(format!("choose with --host; there are those of: {there}")));
+            .hint(format!("choose with --host; hosts with a configuration: {there}")));
     }
     if hosts.len() < 2 {
         return Ok(hosts.pop());

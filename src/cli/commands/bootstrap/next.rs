@@ -75,7 +75,7 @@ fn lacking(source: &SecretSource) -> Option<String> {
         SecretSource::File(path) if path.exists() => return None,
         SecretSource::File(path) => path.to_string_lossy().into_owned(),
         SecretSource::Variable(name) => format!("the variable {name}"),
-        SecretSource::Command(command) => format!("what `{command}` prints"),
+        SecretSource::Command(command) => format!("the output of `{command}`"),
         SecretSource::Credential(name) => format!("systemd's credential {name}"),
         SecretSource::Program(_) | SecretSource::Plain(_) => return None,
     })

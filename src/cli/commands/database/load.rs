@@ -42,7 +42,7 @@ pub fn carry_out(
     secrets: &Secrets,
 ) -> Result<bool, Failure> {
     let Operation::Run { commands } = &action.operation else {
-        return Err(Failure::new(ErrorKind::Failed, "a database is loaded by commands alone"));
+        return Err(Failure::new(ErrorKind::Failed, "a step that loads a database must be a command"));
     };
     if let Some(Check::Prints { command, text }) = &action.check {
         let finished = run_command(reading, snapshot, command, secrets)?;
@@ -77,7 +77,7 @@ fn run_command(
     match &command.stdin {
         Stdin::Nothing => run(Input::Nothing),
         Stdin::Text(text) => run(Input::Bytes(text.as_bytes())),
-        Stdin::Secret(name) => Err(Failure::usage(format!("there is nobody to ask for the secret {name}"))),
+        Stdin::Secret(name) => Err(Failure::usage(format!("cannot prompt for the secret {name}"))),
         Stdin::Entry(path) => {
             let path = SnapPath::parse(path.as_bytes())?;
             with_contents(reading, snapshot, &path, |contents| run(Input::Stream(contents)))

@@ -140,7 +140,7 @@ impl Loading<'_> {
         };
         let mut failures: Vec<Failure> = failures.into_iter().map(told).collect();
         if !missing.is_empty() {
-            let what = format!("{lacking}; mend this, and repeat the command with{missing}");
+            let what = format!("{lacking}; fix the cause, and repeat the command with{missing}");
             failures.push(Failure::new(ErrorKind::Partial, what));
         }
         Ok(failures)
@@ -155,7 +155,7 @@ impl RestoreArgs {
         match (parse_snapshot(first), second) {
             (Ok(name), dump) => Ok(Some((name, dump))),
             (Err(_), None) => Ok(Some((SnapshotName::LATEST, Some(first)))),
-            (Err(why), Some(_)) => Err(Failure::usage(format!("{first:?} names no snapshot: {why}"))),
+            (Err(why), Some(_)) => Err(Failure::usage(format!("{first:?} is not a snapshot: {why}"))),
         }
     }
 
@@ -185,7 +185,7 @@ fn hint(attachment: &Attachment, failure: &Failure) -> Option<String> {
     }
     if engine == "postgres" && failure.message().contains(" does not exist\n") {
         let why =
-            "a function may name something without its schema: `lifeboat man databases` says how to load";
+            "a function may refer to an object without its schema: `lifeboat man databases` says how to load";
         return Some(format!("{why} such a database"));
     }
     if matches!(engine, "mysql" | "mariadb") && failure.message().contains(" denied") {
@@ -205,7 +205,7 @@ fn next(action: &Action) -> String {
     if restore::touches_nothing(&action.id) {
         return "the existing data are unchanged; the same command continues where this one ended".into();
     }
-    "what was done before it stays; --dry-run shows all commands".into()
+    "earlier steps are not undone; --dry-run shows all commands".into()
 }
 
 fn chosen<'s>(snapshot: &'s Snapshot, name: Option<&str>) -> Result<&'s Attachment, Failure> {
@@ -214,7 +214,7 @@ fn chosen<'s>(snapshot: &'s Snapshot, name: Option<&str>) -> Result<&'s Attachme
     let id = snapshot.id.short();
     match (name, &all[..]) {
         (_, []) => Err(Failure::usage(format!("snapshot {id} has no database dump"))
-            .hint("jobs dump what their [[job.NAME.database]] name")),
+            .hint("a job dumps only the databases listed in its [[job.NAME.database]]")),
         (None, [one]) => Ok(one),
         (None, _) => Err(Failure::usage(format!("snapshot {id} has several dumps: name one of {names}"))),
         (Some(name), all) => all.iter().find(|one| one.name == name).copied().ok_or_else(|| {

@@ -38,7 +38,7 @@ pub fn how_to_start(engine: &str, message: &str) -> Option<String> {
         "mariadb" | "mysql" => Some(mysql(engine, Path::new("/"))),
         _ => return None,
     };
-    let place = looked_for.map(|place| format!("none answers {place}; --to names another"));
+    let place = looked_for.map(|place| format!("no server answers {place}; choose another with --to"));
     Some(match (command, place) {
         (Some(command), Some(place)) => format!("start a server, and repeat this: {command} ({place})"),
         (Some(command), None) => format!("start a server, and repeat this: {command}"),

@@ -95,7 +95,7 @@ fn facts(path: &Path, metadata: &Metadata) -> io::Result<Facts> {
     ];
     if metadata.is_symlink() {
         // Skip the time of symlinks: not every file system can set it.
-        facts.push(("where it leads", fs::read_link(path)?.display().to_string()));
+        facts.push(("its link target", fs::read_link(path)?.display().to_string()));
     } else {
         facts.push(("time", format!("{}.{:09}", metadata.mtime(), metadata.mtime_nsec())));
     }
@@ -138,7 +138,7 @@ mod tests {
             format!("{} differs in time", sample::PHOTO),
             format!("{} differs in permissions", sample::TOOL),
             format!("{} is missing", sample::EMPTY),
-            format!("{} differs in where it leads", sample::LINK),
+            format!("{} differs in its link target", sample::LINK),
         ] {
             assert!(differences.contains(&line), "{line}\n{differences}");
         }

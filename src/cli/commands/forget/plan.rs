@@ -51,7 +51,7 @@ pub fn wanted<'a>(args: &Args, context: &'a Context) -> Result<Wanted<'a>, Failu
             .map(|(name, job)| (name.as_str(), job))
             .collect();
         if jobs.is_empty() {
-            return Err(Failure::usage("there is no policy that says what to keep")
+            return Err(Failure::usage("there is no retention policy")
                 .hint("give a policy such as --keep-daily 7, or put one into [job.NAME.retention]"));
         }
         return one_repository(jobs, context);
@@ -65,10 +65,8 @@ pub fn wanted<'a>(args: &Args, context: &'a Context) -> Result<Wanted<'a>, Failu
                 })?;
             }
             if !args.policy.policy().is_empty() {
-                return Err(Failure::usage(
-                    "a policy decides about jobs, not about snapshots that are named",
-                )
-                .hint("leave out either the snapshots or the policy"));
+                return Err(Failure::usage("a policy applies to jobs, not to individual snapshots")
+                    .hint("leave out either the snapshots or the policy"));
             }
             Ok(Wanted::Snapshots)
         }
@@ -232,7 +230,7 @@ fn named(
         if protected.contains(&found.id) {
             let short = found.id.short();
             return Err(Failure::usage(format!("snapshot {short} is protected"))
-                .hint(format!("`lifeboat protect {short} --release` ends that")));
+                .hint(format!("`lifeboat protect {short} --release` removes the protection")));
         }
         let verdicts = vec![Verdict { id: found.id, is_forgotten: true, why: "named".into() }];
         let (job, host, sources) = (found.job.clone(), found.host.clone(), found.sources.clone());

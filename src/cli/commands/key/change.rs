@@ -56,7 +56,7 @@ pub fn add(args: &AddArgs, context: &Context) -> CommandResult {
                 if made.is_empty() {
                     failure
                 } else {
-                    failure.hint(format!("these were added before: {}", made.join(", ")))
+                    failure.hint(format!("key slots added before the failure: {}", made.join(", ")))
                 }
             })?;
         slots.push(Added {
@@ -103,7 +103,7 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
             if removed.is_empty() {
                 failure
             } else {
-                failure.hint(format!("these were removed before: {}", removed.join(", ")))
+                failure.hint(format!("key slots removed before the failure: {}", removed.join(", ")))
             }
         })?;
         removed.push(name);
@@ -125,7 +125,7 @@ fn consequences(snapshots: usize) -> String {
         0 => String::new(),
         count => {
             let count = format::counted(count as u64, "snapshot", "snapshots");
-            format!("; {count} that it made until now stay: forget those that you do not trust")
+            format!("; {count} already signed with this key will be kept: forget those that you do not trust")
         }
     };
     let advice = "if it was stolen, revoke its access to the store too, and run: lifeboat key rotate";
@@ -168,7 +168,7 @@ pub fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
         Some(recipient) => Some(recipient),
         None => NewPassphraseArgs { new_passphrase: true, ..NewPassphraseArgs::default() }.recipient()?,
     };
-    let recipient = recipient.ok_or_else(|| Failure::usage("no new passphrase is named"))?;
+    let recipient = recipient.ok_or_else(|| Failure::usage("no new passphrase was given"))?;
     let old = repository.keyring().origin();
     let new =
         change_recipient(repository.client(), repository.keyring(), old, &recipient, &prompts())?.to_string();

@@ -35,7 +35,7 @@ pub fn risk(key: &KitKey) -> String {
         }
         (_, Some(sharing)) => {
             format!(
-                "{learns}. Any {} of the {} shares open all backups: give each to another person.",
+                "{learns}. Any {} of the {} shares open all backups: give each to a different person.",
                 sharing.needed, sharing.total
             )
         }

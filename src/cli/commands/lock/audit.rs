@@ -29,7 +29,8 @@ pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> Comm
     let within = args.within.unwrap_or_else(|| within_default(&places));
     let question = Question { within, keep_evidence: locks::evidence_window(&choice) };
     let interrupt = context.interrupt()?;
-    let repository = opening::able(context, None, Role::Maintainer, "telling which packs a snapshot needs")?;
+    let repository =
+        opening::able(context, None, Role::Maintainer, "determining which packs a snapshot needs")?;
     let indexed = lock::load_index(repository)?;
     let progress = context.output.progress();
     let locking = lock::Context { monitor: &progress, interrupt };
@@ -193,8 +194,7 @@ fn advice(audit: &PlaceAudit, within: Duration) -> Vec<String> {
     let shown = |seconds: u64| format::duration(Duration::from_secs(seconds));
     match within.as_secs() {
         asked if asked >= lock_for => lines.push(format!(
-            "a lock lasts {} (lock-for), so that nothing is ever locked for {}: ask for less, or raise \
-             lock-for",
+            "a lock lasts {} (lock-for), so nothing is ever locked for {}: ask for less, or raise lock-for",
             shown(lock_for),
             shown(asked)
         )),

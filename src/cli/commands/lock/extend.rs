@@ -106,8 +106,8 @@ fn tell_unreadable(context: &Context, unreadable: &[Trouble]) {
     }
     if !unreadable.is_empty() {
         context.output.warn(
-            "warning: it is unknown what such snapshots need, so everything that the index refers to is kept \
-             locked; run `lifeboat check`",
+            "warning: cannot determine which packs these snapshots need, so everything that the index \
+             refers to is kept locked; run `lifeboat check`",
         );
     }
 }
@@ -174,7 +174,7 @@ fn tell(args: &ExtendArgs, context: &Context, row: &Row) -> CommandResult {
         Ok(Outcome::Done)
     } else {
         context.output.text(&format!(
-            "{name}: {} of {objects} renewed; {} asked for\n",
+            "{name}: {} of {objects} renewed; {} queried\n",
             format::count(row.renewed),
             format::count(row.asked)
         ))

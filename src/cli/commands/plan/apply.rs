@@ -101,7 +101,7 @@ fn carry_out(
 fn warn(record: &RunRecord, context: &Context) {
     if record.done_before {
         let (run, when) = (escape::text(&record.run), format::timestamp(record.finished));
-        context.output.warn(&format!("run {run} did this already at {when}; nothing was done now"));
+        context.output.warn(&format!("run {run} already applied this plan at {when}; nothing was done now"));
     }
     let mut reasons = record.steps.iter().filter_map(|step| step.why.as_deref());
     if reasons.any(|why| why.contains("these databases already exist")) {
@@ -177,7 +177,7 @@ fn cold(plan: &Plan) -> String {
 pub fn summary(record: &RunRecord) -> String {
     let done = record.steps.iter().filter(|step| step.is_done());
     let mut text = format!(
-        "run       {} of {}: {}\nsteps     {} of {} done\ntook      {}, of which people were waited for {}; \
+        "run       {} of {}: {}\nsteps     {} of {} done\ntook      {}, including {} waiting for people; \
          predicted {}\n",
         escape::text(&record.run),
         escape::text(&record.name),
@@ -190,7 +190,7 @@ pub fn summary(record: &RunRecord) -> String {
     );
     if record.warm_up_seconds > 0.0 {
         text.push_str(&format!(
-            "warm-up   cold storage was waited for {}\n",
+            "warm-up   waited {} for cold storage\n",
             format::seconds(record.warm_up_seconds)
         ));
     }

@@ -71,7 +71,7 @@ impl Operator for People {
     fn confirm(&self, disk: &Candidate) -> bool {
         let _one = self.asking.lock().unwrap_or_else(PoisonError::into_inner);
         let holds =
-            if disk.holds.is_empty() { "no data that was found".to_owned() } else { disk.holds.join(", ") };
+            if disk.holds.is_empty() { "no recognisable data".to_owned() } else { disk.holds.join(", ") };
         let prompt = format!(
             "\n{}, {}\n  holds {}\nEverything on it will be overwritten. Type its name ({}) to confirm: ",
             escape::text(&disk.describe()),
@@ -82,7 +82,7 @@ impl Operator for People {
         for _ in 0..TRIES {
             match terminal::read_answer(&prompt) {
                 Ok(typed) if disk.is_named(&typed) => return true,
-                Ok(_) => self.output.warn("that is not its name; nothing was overwritten"),
+                Ok(_) => self.output.warn("the name does not match; nothing was overwritten"),
                 Err(_) => return false,
             }
         }
@@ -100,7 +100,7 @@ impl Operator for People {
         for _ in 0..TRIES {
             match terminal::read_answer(&prompt) {
                 Ok(typed) if typed.trim() == machine => return true,
-                Ok(_) => self.output.warn("that is not its name; nothing was changed"),
+                Ok(_) => self.output.warn("the name does not match; nothing was changed"),
                 Err(_) => return false,
             }
         }

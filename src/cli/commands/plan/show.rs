@@ -68,7 +68,7 @@ pub fn diff(args: &DiffArgs, context: &Context) -> CommandResult {
     }
     context.output.text(&text)?;
     if found.changes.is_empty() {
-        context.output.note("the plans do the same");
+        context.output.note("the plans are equivalent");
     }
     Ok(Outcome::Done)
 }

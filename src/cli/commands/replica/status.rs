@@ -130,7 +130,7 @@ pub fn compare(context: &Context, client: &Client, is_deep: bool) -> Result<Comp
         match opened.and_then(|repository| Ok(minority::judge(&repository, &extra, interrupt)?)) {
             Ok(ruling) => compared.settle(&ruling.needed, &ruling.garbage),
             Err(failure) => context.output.warning(&format!(
-                "too few replicas have {}; it takes a maintainer's key to tell loss from deletion: {}",
+                "too few replicas have {}; a maintainer's key is needed to tell loss from deletion: {}",
                 format::counted(extra.len() as u64, "object", "objects"),
                 failure.message()
             )),

@@ -171,7 +171,7 @@ fn told(args: &SyncArgs, synced: &[&Synced], healed: &Healed) -> String {
         ));
         if one.uncompared_objects > 0 {
             text.push_str(&format!(
-                "    {} from the only copy within reach, unconfirmed; see `lifeboat check --read-data`\n",
+                "    {} from the only reachable copy, unconfirmed; see `lifeboat check --read-data`\n",
                 format::counted(one.uncompared_objects, "object", "objects"),
             ));
         }
@@ -262,7 +262,7 @@ fn heal_one(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> Re
     let chosen = chosen.clone();
     match client.heal(key, max, &|body| *body == chosen) {
         Some(rescued) if rescued.is_everywhere => Ok(()),
-        Some(_) => Err("a replica could not be reached, or its copy not be replaced"),
+        Some(_) => Err("a replica could not be reached, or its copy could not be replaced"),
         None => Err("the good copy can no longer be read"),
     }
 }

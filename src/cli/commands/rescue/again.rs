@@ -70,13 +70,14 @@ pub fn compare(host: &mut Host, context: &Context, indexed: &IndexedRepository) 
             );
             let verb = if only.len() == 1 { "is" } else { "are" };
             finding.verdict = Verdict::Partial;
-            finding.why = format!("{BEFORE}, and {} {verb} missing by now{LOAD}{command}", only.join(", "));
+            finding.why = format!("{BEFORE}, and {} {verb} now missing{LOAD}{command}", only.join(", "));
             continue;
         }
         if again.lacks {
             // Only the users know whether the table was dropped on purpose or lost.
             finding.verdict = Verdict::Partial;
-            finding.why = format!("{BEFORE}, and a table of the dump is gone by now; it stays as it is");
+            finding.why =
+                format!("{BEFORE}, and a table of the dump is now missing; the database is left unchanged");
             continue;
         }
         job.findings.retain(|finding| !is_of(finding, &check));

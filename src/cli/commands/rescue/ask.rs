@@ -95,8 +95,8 @@ pub fn ask(
     if twins.len() > 1 {
         let twins = twins.into_iter().collect::<Vec<_>>().join(" and ");
         context.output.note(&format!(
-            "{twins} are several machines of one name, or one that was reinstalled: all come back, unless \
-             you name one"
+            "{twins} are several machines with the same name, or one that was reinstalled: all are \
+             restored unless you name one"
         ));
     }
     let missing = missing_of(&names, context, repository, &shelf)?;

@@ -108,10 +108,12 @@ pub fn end_session(rescue: &Rescue, state_dir: &Path) -> Result<(), Failure> {
                 break;
             }
             if begun.elapsed() > ENDS_WITHIN {
-                let what =
-                    format!("programs of the interrupted rescue still run: process {}", alive.join(", "));
+                let what = format!(
+                    "programs of the interrupted rescue are still running: process {}",
+                    alive.join(", ")
+                );
                 return Err(Failure::new(ErrorKind::Waiting, what)
-                    .hint("wait for them, or end them, and run the same command again"));
+                    .hint("wait for them, or stop them, and run the same command again"));
             }
             thread::sleep(Duration::from_millis(100));
         }

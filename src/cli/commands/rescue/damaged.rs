@@ -37,7 +37,7 @@ pub fn note(hosts: &mut Vec<Host>, damaged: &[Damaged], asked: &Asked) {
     for (one, why) in damaged {
         let nothing = of_nothing(one);
         let what = format!("snapshot {}", describe(one));
-        let why = format!("it is damaged, so its changes are not back: {why}");
+        let why = format!("it is damaged, so its changes were not restored: {why}");
         job(hosts, &one.host, nothing).find(Verdict::Damage, FILES, what, why);
     }
     for one in &asked.shelf.unreadable {
@@ -68,7 +68,7 @@ fn job<'a>(hosts: &'a mut Vec<Host>, name: &str, mut nothing: Rehearsal) -> &'a 
     let jobs = &mut hosts[host].jobs;
     let job = jobs.iter().position(|job| job.name == nothing.name).unwrap_or_else(|| {
         nothing.snapshots.clear();
-        nothing.not_compared.push("a job of which no snapshot can be read".into());
+        nothing.not_compared.push("a job with no readable snapshot".into());
         jobs.push(nothing);
         jobs.len() - 1
     });

@@ -67,7 +67,7 @@ fn configurations(context: &Context, repository: &Repository) -> Result<BTreeMap
 }
 
 fn warn(context: &Context, publisher: &str, why: &str) {
-    let text = format!("warning: nobody can tell whether jobs of {publisher} are missing: {why}");
+    let text = format!("warning: cannot determine whether jobs of {publisher} are missing: {why}");
     context.output.warn(&escape::text(&text));
 }
 

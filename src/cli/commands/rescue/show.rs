@@ -218,7 +218,7 @@ fn advise(
         |line: String| if line.trim_start().starts_with("lifeboat ") { line + &options } else { line };
     let commands: Vec<String> = missing.map(complete).collect();
     if !commands.is_empty() {
-        context.output.note(&format!("for what is missing:\n  {}", commands.join("\n  ")));
+        context.output.note(&format!("to restore what is missing:\n  {}", commands.join("\n  ")));
     }
     let commands: String =
         drill.rehearsals.iter().flat_map(|job| replacing(job, shelf, reading)).map(complete).collect();

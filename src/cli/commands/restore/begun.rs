@@ -62,8 +62,8 @@ pub fn end(begun: &Begun, args: &Args, context: &Context) -> Result<Option<Error
     }
     let ids: Vec<String> = begun.iter().map(|(id, _)| id.short()).collect();
     context.output.warn(&format!(
-        "a restore of snapshot {} to the same place was interrupted: files that only it has are still there; \
-         to remove them, repeat this with --delete",
+        "a restore of snapshot {} to the same place was interrupted: files found only in that snapshot are \
+         still there; to remove them, repeat this with --delete",
         ids.join(", ")
     ));
     Ok(Some(ErrorKind::Partial))

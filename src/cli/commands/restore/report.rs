@@ -137,7 +137,7 @@ pub fn tell(context: &Context, summary: &RestoreSummary, replicas: Option<&SetSt
     }
     if summary.incomplete_count > 0 {
         let incomplete = format::counted(summary.incomplete_count, "entry", "entries");
-        let _ = writeln!(text, "PARTIAL  {incomplete} not as in the source");
+        let _ = writeln!(text, "PARTIAL  {incomplete} not identical to the source");
     }
     context.output.text(&text)
 }

@@ -94,7 +94,7 @@ pub fn reached(
             let then = if is_approval {
                 format!("It was not approved. To end the run: lifeboat runbook abort {run}\nTo ask again")
             } else {
-                "Once that is mended".to_owned()
+                "Once the cause is fixed".to_owned()
             };
             let found =
                 format!("It has halted at {step}: {why}\n\n{then}, type: lifeboat runbook resume {run}");

@@ -146,9 +146,9 @@ fn give(spec: &str, mut answer: Answer, context: &Context) -> CommandResult {
             leave(&runs.inbox(&run), &answer)?;
             let is_active = runs.is_active(&run);
             let then = if is_active {
-                "the run continues with it now".to_owned()
+                "the run continues with this answer".to_owned()
             } else {
-                format!("the run uses it once resumed: lifeboat runbook resume {run}")
+                format!("the run uses this answer once resumed: lifeboat runbook resume {run}")
             };
             told(context, &run, &answer, is_active, &then)
         }

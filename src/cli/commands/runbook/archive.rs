@@ -86,7 +86,7 @@ pub fn claim(
         Err(error) => {
             let why = Failure::from(&error);
             context.output.warn(&format!(
-                "warning: cannot keep others from running {} as well: {}",
+                "warning: cannot prevent other hosts from running {} at the same time: {}",
                 header.runbook,
                 escape::lines(why.message())
             ));

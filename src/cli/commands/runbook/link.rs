@@ -21,7 +21,7 @@ pub fn run(args: &LinkArgs, context: &Context) -> CommandResult {
     let path = find_step(&state, &args.step);
     let asked = path.as_ref().and_then(|path| state.steps.get(path)?.asked.as_ref());
     let (Some(path), Some(asked)) = (&path, asked) else {
-        return Err(Failure::usage(format!("step {} of run {run} does not wait for an answer", args.step)));
+        return Err(Failure::usage(format!("step {} of run {run} is not waiting for an answer", args.step)));
     };
     let served = read_bounded(&runs.serve_file(), 4096).ok().and_then(|bytes| String::from_utf8(bytes).ok());
     let base = args.public_url.clone().or(served.map(|url| url.trim().to_owned())).ok_or_else(|| {

@@ -33,7 +33,8 @@ fn compare(run: &str, runs: &Runs, context: &Context) -> Result<usize, Failure> 
     let line = own[..same].iter().filter(|byte| **byte == b'\n').count() + 1;
     let message = if copy.starts_with(&own) {
         format!(
-            "the journal of run {run} was cut: it ends before line {line}, and the repository has {} lines",
+            "the journal of run {run} is truncated: it ends before line {line}, and the repository has {} \
+             lines",
             contents.records.len()
         )
     } else {

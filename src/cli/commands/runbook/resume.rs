@@ -146,14 +146,14 @@ fn require_vouched(
     let Some(name) = unknown? else { return Ok(()) };
     let name = escape::text(name);
     let message = format!(
-        "run {run} has its own text of the runbook {name}, signed by {}, a {}'s key slot; only a restorer's \
-         text is trusted",
+        "run {run} has its own version of the runbook {name}, signed by {}, a {}'s key slot; only a \
+         restorer's version is trusted",
         escape::text(&signer.label),
         signer.role
     );
     let place = dir.as_deref().map_or_else(|| "the directory of runbooks".to_owned(), escape::path);
     Err(Failure::new(ErrorKind::Key, message).hint(format!(
-        "put the same text into {place}, or publish it with a restorer's key (`lifeboat runbook publish \
-         {name}`)"
+        "put an identical copy into {place}, or publish it with a restorer's key (`lifeboat runbook \
+         publish {name}`)"
     )))
 }

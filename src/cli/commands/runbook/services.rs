@@ -160,7 +160,7 @@ impl CliServices {
 
     fn send(&self, notifications: &Notifications, message: &Message, who: &str) -> Result<EventId, String> {
         let digest = blake3::hash(format!("{}\0{who}", message.id).as_bytes()).to_hex();
-        let event_id = EventId::parse(&digest[..12]).ok_or("an event cannot be named")?;
+        let event_id = EventId::parse(&digest[..12]).ok_or("cannot derive an event id")?;
         let run = message.id.split('/').next().unwrap_or_default();
         let outcome = match message.severity {
             Severity::Info => Outcome::Notice,
@@ -285,7 +285,7 @@ fn answered_by(state: &RunState, step: &str) -> Option<String> {
 fn shortened(text: &str, run: &str) -> String {
     match text.char_indices().nth(QUESTION_MAX_CHARS) {
         None => text.to_owned(),
-        Some((end, _)) => format!("{}… (lifeboat runbook status {run} has all of it)", &text[..end]),
+        Some((end, _)) => format!("{}… (lifeboat runbook status {run} shows the full text)", &text[..end]),
     }
 }
 

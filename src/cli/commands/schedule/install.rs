@@ -81,7 +81,7 @@ impl Place {
             return Ok(());
         };
         let other = escape::shell(&other.to_string_lossy());
-        Err(Failure::usage(format!("the installed schedules are those of {other}; nothing was changed"))
+        Err(Failure::usage(format!("the installed schedules belong to {other}; nothing was changed"))
             .hint(format!("put all jobs into one file, or run `lifeboat schedule remove --config {other}`")))
     }
 
@@ -259,8 +259,11 @@ fn changed(place: &Place, tasks: &[&Task], context: &Context) -> Result<Vec<(Pat
                 Err(error) if error.kind() == io::ErrorKind::NotFound => changed.push((path, text)),
                 _ => {
                     let shown = escape::path(&path);
-                    return Err(Failure::new(ErrorKind::Failed, format!("somebody else wrote {shown}"))
-                        .hint("move it away, and run this again; nothing was changed"));
+                    return Err(Failure::new(
+                        ErrorKind::Failed,
+                        format!("{shown} was not written by lifeboat"),
+                    )
+                    .hint("move it away, and run this again; nothing was changed"));
                 }
             }
         }
@@ -316,7 +319,8 @@ pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> Comm
     }
     if place.is_live && !place.is_root {
         context.output.note(
-            "timers of a user run while you are logged in; `loginctl enable-linger` has them run always",
+            "a user's timers run only while that user is logged in; `loginctl enable-linger` keeps them \
+             running",
         );
     }
     Ok(Outcome::Done)

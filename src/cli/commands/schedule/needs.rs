@@ -30,7 +30,9 @@ pub fn warn(tasks: &[&Task], has_credentials: bool, context: &Context) -> Result
         let repository = &context.settings()?.repository[name];
         let warn = |text: &str| context.output.warning(&format!("[repository.{name}] {text}"));
         if !repository.names_key() && !has_credentials {
-            warn("has no key, and nobody can type one at night: add identity_file or passphrase_file");
+            warn(
+                "has no key, and scheduled runs cannot prompt for one: add identity_file or passphrase_file",
+            );
         }
         if kits::is_only_key(repository) {
             warn("opens only with the passphrase in the kit: `lifeboat setup` gives this machine a key");
@@ -42,8 +44,8 @@ pub fn warn(tasks: &[&Task], has_credentials: bool, context: &Context) -> Result
     }
     if std::env::current_exe().is_ok_and(|program| kits::is_unpacked(&program)) {
         context.output.warning(
-            "the schedule runs the program in the kit: before you delete that, copy it to /usr/local/bin, \
-             and run `lifeboat schedule install`",
+            "the schedule runs the program in the kit: before you delete the kit, copy the program to \
+             /usr/local/bin, and run `lifeboat schedule install`",
         );
     }
     Ok(())

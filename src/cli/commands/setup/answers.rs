@@ -264,7 +264,7 @@ pub fn refuse_changes(args: &Args, path: &Path, context: &Context) -> Result<(),
     ];
     let Some((option, _)) = options.iter().find(|(_, is_same)| !is_same) else { return Ok(()) };
     Err(Failure::usage(format!("{} already exists, and is not changed", escape::path(path)))
-        .hint(format!("{option} differs from it: edit the file, or leave out {option}")))
+        .hint(format!("{option} differs from that file: edit the file, or leave out {option}")))
 }
 
 /// Splits a line at spaces, except between quotes and after a backslash.

@@ -59,7 +59,7 @@ pub fn compare(context: &Context) -> Result<(), Failure> {
                 // Skip files that were changed or removed since the backup began.
                 _ if fs::metadata(file).map_or(true, is_changed) => {}
                 _ => {
-                    let text = format!("{} was restored with other contents", escape::text(file));
+                    let text = format!("{} was restored with different contents", escape::text(file));
                     return Err(Failure::new(ErrorKind::Damage, text));
                 }
             }

@@ -118,7 +118,7 @@ fn leave_kit(repository: &RepositorySettings, identity: &Path, context: &Context
     } else if text.contains(&old) {
         text.replacen(&old, &new, 1)
     } else {
-        return Err(Failure::usage("the configuration names the passphrase in the kit")
+        return Err(Failure::usage("the configuration refers to the passphrase file in the kit")
             .hint(format!("replace its passphrase_file with {new}")));
     };
     atomic_write(&path, text.as_bytes())?;

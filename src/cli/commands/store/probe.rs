@@ -118,9 +118,9 @@ fn show(probed: &Probed, context: &Context) -> CommandResult {
     }
     if let Some(features) = &probed.features {
         for (name, extra, what) in [
-            ("checksums", features.checksums, "uploads are checked against the checksum they bring"),
-            ("versioning", features.versioning, "what is deleted or replaced is kept as a version"),
-            ("object-lock", features.object_lock, "objects can be kept from being deleted"),
+            ("checksums", features.checksums, "uploads are checked against their checksums"),
+            ("versioning", features.versioning, "deleted and replaced objects are kept as versions"),
+            ("object-lock", features.object_lock, "objects can be locked against deletion"),
         ] {
             let result = match extra {
                 Extra::Yes => "yes",
@@ -144,7 +144,7 @@ fn show(probed: &Probed, context: &Context) -> CommandResult {
     } else if probed.is_exclusive() {
         "a repository is safe there"
     } else {
-        "a repository is safe there, but racing writers of one name are not kept apart: only one host at a \
+        "a repository is safe there, but concurrent writers can overwrite each other: only one host at a \
          time may collect garbage or run a runbook"
     };
     context.output.text(&format!("{}: {verdict}\n", escape::text(&probed.location)))
@@ -176,9 +176,9 @@ fn show_retention(features: &Features, table: &mut Table) {
 
 fn meaning(property: Property) -> &'static str {
     match property {
-        Property::ExclusiveCreate => "a second create of one name is refused",
-        Property::ReadAfterWrite => "what was written is read and listed at once",
+        Property::ExclusiveCreate => "creating an existing object is refused",
+        Property::ReadAfterWrite => "new objects can be read and listed at once",
         Property::Ranges => "ranged reads give exactly the bytes asked for",
-        Property::Deletes => "what is deleted is gone at once",
+        Property::Deletes => "deleted objects disappear at once",
     }
 }

@@ -22,7 +22,7 @@ pub fn check(file: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
     for (key, table) in named(file, "group") {
         if let Some(value) = table.get("rotate_every").filter(|_| !table.contains_key("rotate_from")) {
             let message =
-                format!("[group.{}] lacks the key `rotate_from`: when the turns begin", key.get_ref());
+                format!("[group.{}] lacks the key `rotate_from`: the start of the rotation", key.get_ref());
             mistakes.push(Mistake::at(value.span(), message));
         }
     }
@@ -52,7 +52,7 @@ fn login(key: &Key<'_>, table: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
     let is_here = matches!(host, "localhost" | "127.0.0.1" | "::1");
     if text("tls") == Some("none") && has("password") && !is_here {
         let span = table.get("tls").map_or(key.span(), Spanned::span);
-        let message = "without TLS the password could be read on the way";
+        let message = "without TLS the password could be read in transit";
         mistakes.push(Mistake::at(span, message).expected("starttls or tls"));
     }
 }

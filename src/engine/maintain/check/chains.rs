@@ -120,7 +120,7 @@ fn check_segments_of(snapshot: &Snapshot, sessions: &Sessions, key: &str, findin
         return;
     }
     let what = if links.len() as u64 == u64::from(snapshot.segments) {
-        "the last segment of its session is not the one it names".to_owned()
+        "the last segment of its session is not the one that the snapshot refers to".to_owned()
     } else {
         format!("{} of its {} segments are readable", links.len(), snapshot.segments)
     };
@@ -160,7 +160,7 @@ fn check_chain(
     let chain: Vec<(&Snapshot, ObjectHash)> = links.iter().map(|link| (&link.snapshot, link.hash)).collect();
     for snapshot in gaps(&chain, visibility).into_iter().filter(|_| !has_damaged) {
         let key = snapshot_key(&host_for_key(host), &snapshot.id);
-        let what = format!("the snapshot of host {host} before it is gone or was replaced");
+        let what = format!("the preceding snapshot of host {host} is gone or was replaced");
         let more =
             lost_since(known.accepted.get(&format!("chain-gap {key}")), links, visibility.epoch.settled);
         let finding = findings.damage("chain-gap", key, what.clone(), CHAIN_ADVICE);
@@ -182,7 +182,7 @@ fn check_chain(
         let ids: Vec<String> = links.iter().map(|link| link.snapshot.id.short()).collect();
         let (code, what) = match previous {
             None => ("chain-roots", format!("host {host} has several first snapshots: {}", ids.join(", "))),
-            Some(_) => ("chain-fork", format!("snapshots {} follow the same one", ids.join(", "))),
+            Some(_) => ("chain-fork", format!("snapshots {} have the same predecessor", ids.join(", "))),
         };
         let advice = "this happens after a machine was cloned, or its state directory was lost or \
                       restored; otherwise somebody else is using that host's key";
@@ -228,7 +228,7 @@ fn check_heads(
             continue;
         }
         let key = snapshot_key(&host, &head.id);
-        let what = "this machine committed it last, but it is gone or was replaced";
+        let what = "this machine's latest snapshot is gone or was replaced";
         let finding = findings.damage("chain-head", key, what, HEAD_ADVICE);
         findings.loses_snapshot(finding, &head.id.to_string());
     }

@@ -61,7 +61,7 @@ pub fn check_objects(checking: &Checking<'_>, findings: &mut Findings) -> Result
         } else if !is_known(key) {
             unknown += 1;
             if unknown <= UNKNOWN_MAX {
-                let what = "no object of a repository has this name";
+                let what = "this is not a valid name for a repository object";
                 findings.warning("unknown-object", key, what, "it is not used; find out who put it there");
             }
         }

@@ -219,13 +219,15 @@ fn take(checking: &Checking<'_>, read: Read, findings: &mut Findings, damage: &m
             Fault::Index(Difference { missing, invented }) => {
                 let (missing, wrong) = (missing as u64, invented.len() as u64);
                 let id = if missing > 0 {
-                    let what =
-                        format!("the index lacks {} of it", format::counted(missing, "chunk", "chunks"));
+                    let what = format!(
+                        "the index lacks {} of this pack",
+                        format::counted(missing, "chunk", "chunks")
+                    );
                     let advice = "run `lifeboat repair`, which rebuilds the index from the packs";
                     findings.damage("index-differs", key.clone(), what, advice)
                 } else {
                     let what = format!(
-                        "the index lists {} that it does not have, or has elsewhere",
+                        "the index lists {} that this pack lacks, or stores at another position",
                         format::counted(wrong, "chunk", "chunks")
                     );
                     findings.warning("index-lies", key.clone(), what, LIES_ADVICE)

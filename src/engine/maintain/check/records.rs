@@ -17,7 +17,7 @@ use crate::sys::parallel;
 /// Number of concurrent reads: on a remote store each record costs a round trip.
 const READERS: usize = 16;
 const ADVICE: &str = "put the object back from another copy of the repository, or write the file into the \
-                      repository again; `--accept` and its name say that it is not needed";
+     repository again; if it is not needed, use `--accept` with the object's name";
 
 /// Reads and verifies all runbooks and, if `reads_evidence`, every other record.
 pub fn check_records(

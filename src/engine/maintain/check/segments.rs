@@ -162,7 +162,7 @@ fn check_chain(links: &[Link], findings: &mut Findings) {
                 format!("the segments {} to {} of its session are missing", expected.0, link.number - 1)
             };
             let id = findings.damage("segment-chain", key, what, SEGMENT_ADVICE);
-            findings.explain(id, "packs that only these described must be searched one by one");
+            findings.explain(id, "packs that only these segments described must be searched one by one");
         } else if link.previous != expected.1 {
             let what = "it does not follow the preceding segment of its session";
             findings.damage("segment-chain", key, what, SEGMENT_ADVICE);

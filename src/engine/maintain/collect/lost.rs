@@ -1,5 +1,5 @@
-//! Refuses to collect while snapshots are lost: their records may come back from another copy, and what they
-//! need must still be there then.
+//! Refuses to collect while snapshots are lost: their records may yet be recovered from another copy, so
+//! their data must be kept.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,8 +14,9 @@ use crate::repo::snapshot::{Listed, Snapshot, host_for_key, snapshot_key};
 use crate::repo::visible::Visibility;
 use crate::repo::{chain, damage};
 
-/// Fails if a snapshot is missing that nobody has forgotten, unless that was accepted. The ledger tells about
-/// those from before the last collection, their successors about later ones, and this machine about its own.
+/// Fails if a snapshot is missing without having been forgotten, unless the loss was accepted. Losses show in
+/// the ledger (snapshots from before the last collection), in gaps in a host's chain (later snapshots), and
+/// in this machine's record of its own newest snapshots.
 pub fn refuse(
     repository: &Repository,
     listed: &[Listed],
@@ -49,7 +50,7 @@ pub fn refuse(
     if lost.is_empty() { Ok(()) } else { Err(CollectError::Lost { count: lost.len() }) }
 }
 
-/// A better error if the chunk that `error` calls lost is only on too few replicas.
+/// Returns a more precise error if the chunk that `error` reports as lost exists, but on too few replicas.
 pub fn thin(repository: &Repository, error: &CollectError) -> Option<CollectError> {
     repository.client().store().replicas()?;
     let CollectError::Damaged { source, .. } = error else { return None };

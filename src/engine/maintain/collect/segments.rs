@@ -3,8 +3,8 @@
 //! A segment that names doomed packs is replaced by one without them, and small old segments are merged at
 //! the same time. The new segment is stored before the old ones are deleted, so that every chunk can be found
 //! at any moment. Packs of different publishers are never merged into one segment, because it names only one
-//! publisher. Once a restorer has read a pack and published it again, rows of that pack from others are
-//! dropped.
+//! publisher. Once a restorer has read a pack and published it again, other publishers' rows for that pack
+//! are dropped.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
@@ -30,9 +30,9 @@ use crate::sys::{parallel, process};
 /// Segments with fewer chunks are merged when they are old.
 const SMALL_CHUNKS: usize = limits::SEGMENT_TARGET_CHUNKS / 4;
 
-/// Small segments read at the same time, because each takes a round trip to the store.
+/// How many small segments are read concurrently; each read costs a round trip to the store.
 const READERS: usize = 32;
-/// Larger ones are read one by one, so that memory stays bounded.
+/// Larger segments are read one by one, so that memory stays bounded.
 const SMALL_BYTES: u64 = 1 << 20;
 
 const PREFETCH_BYTES: u64 = 8 << 20;
@@ -102,7 +102,7 @@ pub struct Sound {
     pub damaged: Vec<SegmentName>,
 }
 
-/// Reads every segment, to find damaged ones and packs that are in none.
+/// Reads every segment, to find damaged segments and unindexed packs.
 pub fn sound(repository: &Repository) -> Result<Sound, CollectError> {
     let mut sound = Sound::default();
     for name in names(repository)? {
@@ -153,9 +153,9 @@ pub struct Merged {
 #[derive(Debug)]
 pub struct Needless<'a> {
     pub doomed: &'a HashSet<PackName>,
-    /// Packs that a restorer has published again: rows from others are not needed.
+    /// Packs that a restorer has published again: other publishers' rows are not needed.
     pub vouched: &'a HashSet<PackName>,
-    /// Removed keys, which vouch for nothing.
+    /// Removed keys, whose signatures are no longer trusted.
     pub revoked: &'a BTreeSet<PublicKey>,
 }
 
@@ -230,7 +230,7 @@ struct Gathered {
     /// The packs so far, each with a hash of its rows.
     packs: HashSet<(PackName, blake3::Hash)>,
     rows: SegmentRows,
-    /// Whether one of them contains packs that it need not.
+    /// Whether any of these segments has rows to be removed.
     must_go: bool,
 }
 

@@ -1,7 +1,7 @@
 //! The last step of `prune`: deletes doomed packs, void snapshots and old session records.
 //!
-//! All of it may be repeated by anybody at any later time: a void snapshot stays void, and names of packs are
-//! never reused. Which packs are doomed is decided in `collect`; the steps until then are in `repo::epoch`.
+//! Any host may safely repeat this step at any later time: a void snapshot stays void, and names of packs are
+//! never reused. Which packs are doomed is decided in `collect`; the earlier steps are in `repo::epoch`.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -53,7 +53,7 @@ pub fn sessions_before(
 ) -> Result<Vec<String>, CollectError> {
     let now = context.clock.now();
     let lives = |record: &SessionRecord| record.started <= epoch.time && !is_dead(record, now, patience);
-    // A record that only a few replicas have is of a backup that never began, or of one that has ended.
+    // A record on only a few replicas belongs to a backup that never began or has already ended.
     let listed = context.repository.client().list_stored(SESSIONS_PREFIX)?;
     let mut hosts: Vec<String> = sessions(context, listed)
         .into_iter()

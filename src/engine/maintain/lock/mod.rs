@@ -63,7 +63,7 @@ pub enum LockError {
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
     /// Trees cannot be read, for a reason other than damage.
-    #[error("it cannot be determined what snapshots need")]
+    #[error("cannot determine which objects the snapshots need")]
     Read(#[source] ReadError),
     #[error("interrupted; what was renewed stays renewed")]
     Interrupted,

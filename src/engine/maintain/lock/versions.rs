@@ -89,7 +89,8 @@ impl Struck {
     pub fn troubles(&self, keys: &[Key]) -> Vec<Trouble> {
         let trouble = |key: &str, what: &str| {
             let why = format!(
-                "it was {what}, and the original loses its lock: bring it back with `lifeboat recover`"
+                "it was {what}, and the original version's lock is not renewed: bring it back with \
+                 `lifeboat recover`"
             );
             Trouble { key: key.to_owned(), why }
         };

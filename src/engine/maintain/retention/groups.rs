@@ -129,7 +129,8 @@ impl Group {
         }
         for id in self.last_of_earlier_machines().filter(|_| !policy.heeds_no_loss) {
             for verdict in verdicts.iter_mut().filter(|verdict| verdict.id == id && verdict.is_forgotten) {
-                let why = "the last of another machine with this name; if that is gone, forget it by its id";
+                let why = "the last snapshot of another machine with this name; if that machine is gone, \
+                     forget it by its id";
                 *verdict = Verdict { id, is_forgotten: false, why: why.into() };
             }
         }

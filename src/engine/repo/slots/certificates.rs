@@ -85,7 +85,7 @@ fn decode(
     let certificate = signed.verify(signer, repository).map_err(|error| error.to_string())?;
     match SlotName::parse(slot) {
         Some(name) if (name.role, &name.label) == (certificate.role, &certificate.label) => Ok(certificate),
-        _ => Err("it is another slot's".to_owned()),
+        _ => Err("it belongs to another slot".to_owned()),
     }
 }
 

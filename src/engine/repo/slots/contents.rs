@@ -177,6 +177,6 @@ impl<'de, T, F: FnOnce(&str) -> Option<T>> Visitor<'de> for Unquoted<F> {
     }
 
     fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<T, E> {
-        (self.0)(text).ok_or_else(|| E::custom("no secret of the expected form"))
+        (self.0)(text).ok_or_else(|| E::custom("not a secret of the expected form"))
     }
 }

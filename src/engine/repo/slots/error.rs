@@ -32,7 +32,7 @@ pub enum SlotError {
     )]
     NeitherOpens { location: String, slots: usize },
     /// The slots are implausibly large.
-    #[error("the key slots of {location} are too large together to try them all; remove invalid ones")]
+    #[error("the key slots of {location} are too large in total to try them all; remove invalid ones")]
     TooMuch { location: String },
     /// A slot was opened, but its contents are invalid.
     #[error(transparent)]
@@ -50,8 +50,8 @@ pub enum SlotError {
     Store { slot: String, source: Box<StoreError> },
     /// The slot's signing key is unknown.
     #[error(
-        "the certificate of key slot {slot} cannot be used ({what}), so nobody can tell which key it holds; \
-         add its owner again with `lifeboat key add`, and close this slot with `lifeboat key remove {slot} \
+        "the certificate of key slot {slot} cannot be used ({what}), so its key cannot be identified; add \
+         its owner again with `lifeboat key add`, and close this slot with `lifeboat key remove {slot} \
          --not-stolen`"
     )]
     Certificate { slot: String, what: String },

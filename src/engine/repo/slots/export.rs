@@ -123,7 +123,9 @@ impl Exported {
             } else if !line.is_empty() {
                 let identity = Identity::parse(&SecretText::new(line.to_owned()))
                     .map_err(|_| fault("not an age identity; look for a typing error"))?;
-                let slot = announced.take().ok_or_else(|| fault("nothing says what this identity is for"))?;
+                let slot = announced
+                    .take()
+                    .ok_or_else(|| fault("the comment that gives this identity's purpose is missing"))?;
                 found.add(slot, identity).map_err(fault)?;
             }
         }
@@ -228,7 +230,7 @@ impl Found {
 
     fn add(&mut self, slot: Announced, identity: Identity) -> Result<(), &'static str> {
         if identity.to_recipient().to_string() != slot.recipient {
-            return Err("the identity does not belong to the public half above it");
+            return Err("the identity does not belong to the public key above it");
         }
         if self.identities.len() >= GENERATIONS_MAX * 3 {
             return Err("too many identities");

@@ -24,7 +24,7 @@ fn refused(make: impl FnOnce(&mut World) -> Vec<Entry>, word: &str) {
 #[test]
 fn names_that_lead_elsewhere_are_refused() {
     for name in ["..", ".", "a/b", "/etc/passwd", "../escape", "", "a\0b"] {
-        refused(|world| vec![world.file(name, b"evil")], "leads elsewhere");
+        refused(|world| vec![world.file(name, b"evil")], "an unsafe name");
     }
 }
 

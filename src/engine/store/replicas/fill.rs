@@ -133,8 +133,8 @@ impl Set {
             if unjudged > 0 {
                 filled.left_objects += unjudged;
                 filled.failures.push(format!(
-                    "{unjudged} objects that too few replicas have: the others may have deleted them, and \
-                     not enough of those answer"
+                    "{unjudged} objects are on too few replicas: they may have been deleted, and too few \
+                     of the other replicas are reachable to confirm that"
                 ));
             }
             let bytes = keys.iter().map(|(_, size)| *size).fold(0, u64::saturating_add);
@@ -225,8 +225,8 @@ impl Set {
         let copies = self.readable_copies(key, limits::PACK_MAX_BYTES).await;
         let is_voted = key.is_contested() || member.queue.contains(key);
         let Some(right) = self.right_one(key, &copies, is_voted, vouching).await else {
-            let why = "the copies differ, and which is right cannot be told without a key: all stay as they \
-                       are; run `lifeboat replica sync --deep`";
+            let why = "the copies differ, and a key is needed to tell which is right: none was changed; \
+                 run `lifeboat replica sync --deep`";
             return Err(self.too_few(key, "copy", why.into()));
         };
         for (other, _) in self.members.iter().zip(&copies).filter(|(_, one)| one.as_ref() != Some(&right)) {

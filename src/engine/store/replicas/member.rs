@@ -262,7 +262,7 @@ impl Member {
         let times = self.damages.fetch_add(1, Ordering::Relaxed).saturating_add(1);
         let mut health = self.health();
         health.breaker.misled(self.epoch.elapsed(), times);
-        health.error = Some(format!("it returned {key} damaged"));
+        health.error = Some(format!("it returned a damaged copy of {key}"));
     }
 
     pub fn left_out(&self) -> StoreError {

@@ -251,7 +251,7 @@ impl Set {
             others.filter_map(|one| Some(format!("{}: {}", one.spec.name, one.trouble()?))).collect();
         why.extend(left);
         let why = why.join("; ");
-        self.too_few(key, action, format!("{have} of {} required replicas did: {why}", self.quorum()))
+        self.too_few(key, action, format!("{have} of {} required replicas succeeded: {why}", self.quorum()))
     }
 
     fn too_few(&self, key: impl ToString, action: &'static str, why: String) -> StoreError {

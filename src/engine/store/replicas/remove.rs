@@ -20,7 +20,8 @@ impl Set {
     pub(super) async fn delete_everywhere(&self, key: &Key) -> Result<(), StoreError> {
         let is_small_matter = key.as_str().starts_with("sessions/") || key.as_str().starts_with("keys/");
         if self.is_incomplete() && !is_small_matter {
-            let why = "too few replicas answered, so this may rest on outdated information".to_owned();
+            let why =
+                "too few replicas answered, so the deletion may be based on outdated information".to_owned();
             return Err(self.too_few(key, "delete", why));
         }
         let mut failed: Vec<(usize, StoreError)> = Vec::new();

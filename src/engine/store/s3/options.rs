@@ -111,7 +111,7 @@ impl S3Options {
         options.lock = match lock {
             Some(mode) => Some(LockPolicy::new(mode, lock_for.unwrap_or(LOCK_DEFAULT))?),
             None if lock_for.is_some() => {
-                return Err("`lock-for` goes with lock=governance or lock=compliance".into());
+                return Err("`lock-for` requires lock=governance or lock=compliance".into());
             }
             None => None,
         };

@@ -160,7 +160,7 @@ fn a_file_without_certificates_is_named() {
     };
     assert!(with(&path).unwrap_err().to_string().contains("ca.pem"));
     std::fs::write(&path, "no certificate").unwrap();
-    assert!(with(&path).unwrap_err().to_string().contains("there is none in it"));
+    assert!(with(&path).unwrap_err().to_string().contains("contains no certificate"));
 }
 
 #[test]

@@ -52,9 +52,9 @@ impl Source {
         let user = format!("{}@{}", quoted(name), quoted(host));
         if self.spec.databases.is_empty() && place_of(&grants, &SEE_DATABASES, "").is_none() {
             sink.lack(&format!(
-                "the server shows this user only databases that it has rights to, so others may be missing: \
-                 name those that are meant with `databases`, or let it see all: \
-                 GRANT SHOW DATABASES ON *.* TO {user};"
+                "the server shows this user only databases that it has rights to, so others may be \
+                 missing: list the ones you want in `databases`, or let the user see all: GRANT SHOW \
+                 DATABASES ON *.* TO {user};"
             ));
         }
         if missing.is_empty() {

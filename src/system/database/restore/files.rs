@@ -75,7 +75,7 @@ if [ -e "$file" ]; then
     # `find` itself had it open.
     [ "$one" -ef "$file" ] || continue
     one=${one#/proc/}
-    echo "$file is open in process ${one%%/*}: stop that, and repeat this" >&2
+    echo "$file is open in process ${one%%/*}: stop that process, and try again" >&2
     exit 1
   done
 fi
@@ -273,7 +273,7 @@ impl Restore<'_> {
         let target = self.target;
         if target.resumes {
             return wrong(
-                "its program was interrupted while loading it, and may have loaded a part: check that first",
+                "loading was interrupted, so the dump may be partly loaded: check the database first",
             );
         }
         let file = self.file("dump")?;

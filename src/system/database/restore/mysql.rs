@@ -142,7 +142,7 @@ impl Restore<'_> {
         };
         let complaint = ["these databases already exist:"];
         let look = self.with_client(FINDS_NOTHING, &complaint, None, Stdin::Text(looks));
-        self.action("begin", "look at the server".into(), &[], vec![look])
+        self.action("begin", "inspect the server".into(), &[], vec![look])
     }
 
     fn mysql_load(&self, file: &AttachedFile, stage: &Stages) -> Action {

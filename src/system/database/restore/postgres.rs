@@ -248,7 +248,7 @@ impl Restore<'_> {
         if commands.is_empty() {
             commands.push(self.psql(COMMON).reads("SELECT 1;\n"));
         }
-        self.action("begin", "look at the server".into(), &[], commands)
+        self.action("begin", "inspect the server".into(), &[], commands)
     }
 
     /// Creates the roles and tablespaces that the server lacks.
@@ -344,7 +344,7 @@ impl Restore<'_> {
              SELECT statement FROM ({aside}SELECT 2, format('ALTER DATABASE %I RENAME TO %I', loaded, name) \
              FROM {all} WHERE {loaded}) AS renaming(step, statement) ORDER BY step\n\\gexec\nCOMMIT;\n"
         );
-        let title = format!("give the database {} its name", stage.name);
+        let title = format!("give the database {} its final name", stage.name);
         let title = if self.target.replace {
             format!("{title}, and drop the database that it replaces")
         } else {

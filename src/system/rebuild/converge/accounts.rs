@@ -56,7 +56,7 @@ pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
     if !opened.is_empty() {
         let set = asked.script(PASSWORDS, [opened.join(" ")]);
         let command = CommandLine { stdin: Stdin::Entry("/etc/shadow".into()), ..set };
-        add("passwords", "give accounts the passwords that they had", vec![command].into());
+        add("passwords", "restore the passwords of accounts", vec![command].into());
     }
 }
 
@@ -201,7 +201,9 @@ fn members(asked: &Converge<'_>, made: &mut Made) {
             here.iter().filter(|one| !group.members.contains(one)).map(String::as_str).collect();
         if !extra.is_empty() {
             let (name, extra) = (&group.name, extra.join(" "));
-            made.warnings.push(format!("members that the group {name} did not have are left in it: {extra}"));
+            made.warnings.push(format!(
+                "the group {name} keeps members that it did not have in the snapshot: {extra}"
+            ));
             let lacking = group.members.iter().filter(|one| !here.contains(one));
             made.commands.extend(lacking.map(|one| asked.inside(["gpasswd", "-a", one, name])));
         } else if here != group.members {

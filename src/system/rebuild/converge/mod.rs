@@ -205,7 +205,7 @@ mod tests {
         assert_eq!(rebuild.warnings.len(), 4, "{:?}", rebuild.warnings);
         assert!(rebuild.warnings[0].contains("the group bob had the number 2001, which carol has here"));
         assert!(rebuild.warnings[1].contains("the user bob had the number 2001, which carol has here"));
-        assert!(rebuild.warnings[2].contains("left: vim"));
+        assert!(rebuild.warnings[2].contains("stay installed: vim"));
         assert!(rebuild.warnings[3].contains("bash 6 (it had 5)"));
         // Packages would create missing users with other numbers.
         let place = |id: &str| rebuild.actions.iter().position(|action| action.id == id).unwrap();
@@ -244,7 +244,7 @@ mod tests {
         let here = state(&[package("db", "1.5", true), package("tool", "1", true)], &[], &[]);
         let rebuild = plan(&Converge { captured: &old, here: &here, root: "/", has_packages: true }).unwrap();
         let install = rebuild.actions.iter().find(|action| action.id == "converge:install").unwrap();
-        assert_eq!(install.title, "bring 2 packages to the versions that they had");
+        assert_eq!(install.title, "bring 2 packages to their captured versions");
         let Operation::Run { commands } = &install.operation else { panic!() };
         assert_eq!(commands[1].stdin, Stdin::Text("db:amd64 1.4 held\ntool:amd64 2\n".into()));
         assert!(shown(&rebuild.actions).iter().any(|line| line == "apt-mark hold db:amd64"));
@@ -289,7 +289,10 @@ mod tests {
         };
         let (lines, warnings) = made(&["alice", "bob"], &["installer", "bob"]);
         assert_eq!(lines, ["gpasswd -a alice sudo"]);
-        assert_eq!(warnings, ["members that the group sudo did not have are left in it: installer"]);
+        assert_eq!(
+            warnings,
+            ["the group sudo keeps members that it did not have in the snapshot: installer"]
+        );
         assert_eq!(made(&["alice", "bob"], &["bob"]).0, ["gpasswd -M alice,bob sudo"]);
         let (lines, warnings) = made(&[], &["installer"]);
         assert!(lines.is_empty() && warnings.len() == 1, "{lines:?}");

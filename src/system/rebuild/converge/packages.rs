@@ -62,7 +62,7 @@ apt install -y -q --no-remove "$@" || {
     status=$?
     away=$(apt install -s -q "$@" 2>/dev/null | sed -n 's/^Remv \([^ ]*\).*/ \1/p' | tr -d '\n')
     [ -z "$away" ] ||
-        echo "in the way of packages that it had:$away; remove them, and apply the plan again" >&2
+        echo "packages conflict with those of the snapshot:$away; remove them and apply the plan again" >&2
     exit $status
 }
 [ -z "$gone" ] || { echo "not available from any repository:$gone" >&2; exit 1; }
@@ -96,9 +96,10 @@ fn key(package: &Package) -> Key<'_> {
 pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
     let (old, new) = (&asked.captured.packages, &asked.here.packages);
     if old.manager != new.manager || !matches!(old.manager, PackageManager::Dpkg | PackageManager::Rpm) {
-        rebuild
-            .warnings
-            .push(format!("packages cannot be compared: {:?} there, {:?} here", old.manager, new.manager));
+        rebuild.warnings.push(format!(
+            "packages cannot be compared: {:?} in the snapshot, {:?} here",
+            old.manager, new.manager
+        ));
         return;
     }
     let whole = |package: &&Package| package.status == PackageStatus::Installed;
@@ -131,7 +132,9 @@ pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
     let known: BTreeSet<Key<'_>> = wanted.iter().map(|one| key(one)).collect();
     let extra: Vec<&str> = here.keys().filter(|key| !known.contains(*key)).map(|(name, _)| *name).collect();
     if !extra.is_empty() {
-        rebuild.warnings.push(format!("packages that it did not have are left: {}", folded(&extra)));
+        rebuild
+            .warnings
+            .push(format!("packages that are not in the snapshot stay installed: {}", folded(&extra)));
     }
     let changed: Vec<String> = wanted
         .iter()
@@ -140,8 +143,10 @@ pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
         .collect();
     if !changed.is_empty() {
         let how = match old.manager {
-            PackageManager::Dpkg => "brought to what it had, unless what is here is newer and not held back",
-            _ => "left at what is here",
+            PackageManager::Dpkg => {
+                "changed to the captured version, unless the installed one is newer and not held back"
+            }
+            _ => "left at the installed version",
         };
         rebuild.warnings.push(format!("packages of another version are {how}: {}", folded(&changed)));
     }
@@ -192,9 +197,9 @@ fn install(
     }
     let title = match (missing, changed) {
         (missing, 0) => format!("install {missing} packages"),
-        (0, changed) => format!("bring {changed} packages to the versions that they had"),
+        (0, changed) => format!("bring {changed} packages to their captured versions"),
         (missing, changed) => {
-            format!("install {missing} packages, and bring {changed} to the versions that they had")
+            format!("install {missing} packages, and bring {changed} to their captured versions")
         }
     };
     let mut commands = lists_renewed(asked);
