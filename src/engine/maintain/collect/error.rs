@@ -32,12 +32,12 @@ pub enum CollectError {
     #[error(transparent)]
     Snapshots(Box<SnapshotError>),
     #[error(
-        "nothing is collected while snapshot {id} cannot be read: nobody can tell what it needs; put it back \
-         from another copy, or give it up with `lifeboat forget {id}`"
+        "nothing is collected while snapshot {id} cannot be read: the data it needs is unknown; put it back \
+         from another copy, or abandon it with `lifeboat forget {id}`"
     )]
     Snapshot { id: SnapshotId, source: Box<SnapshotError> },
     #[error(
-        "nothing is collected while {key} cannot be read ({what}): it may take a forgotten snapshot back; \
+        "nothing is collected while {key} cannot be read ({what}): it may undelete a snapshot; \
          run `lifeboat repair`"
     )]
     Decision { key: String, what: String },
@@ -47,7 +47,7 @@ pub enum CollectError {
     Segment { name: SegmentName, what: String },
     #[error(
         "nothing is collected while the records of {count} or more snapshots are lost: their data may be \
-         complete; run `lifeboat check`, which names them, put them back from another copy, or give them up \
+         complete; run `lifeboat check`, which names them, put them back from another copy, or abandon them \
          with `lifeboat check --accept OBJECT`"
     )]
     Lost { count: usize },
