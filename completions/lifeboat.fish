@@ -554,7 +554,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s v -l verbose
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l host -d 'Apply the policy to this host\'s snapshots only; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l simulate -d 'Show which snapshots would be left after this time if backups continue as before, and forget nothing' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l simulate -d 'Show which snapshots would be left after this time if backups continue, and forget nothing' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-last -d 'Keep this many of the newest' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-within -d 'Keep all that are younger than this, such as 14d or 1y6mo' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-hourly -d 'Keep the newest of each of N hours, or of each hour within an interval such as 2d' -r
@@ -680,6 +680,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l color -d 'W
 always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s n -l dry-run -d 'Show what would be done, and change nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l snapshots -d 'Give up lost data: replace each damaged snapshot with what is left of it'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s v -l verbose -d 'More detail; repeat for more'
@@ -765,7 +766,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "list" -d 'List key slots: name, role, label, and what opens them'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "add" -d 'Let one more key or passphrase open the repository'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "remove" -d 'Remove a key: it no longer opens the repository, and its future signatures are invalid'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "remove" -d 'Remove a key: it no longer opens the repository, and its future snapshots are invalid'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "rotate" -d 'Give the repository new keys for everything that is stored from now on'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "passwd" -d 'Change a passphrase'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "export" -d 'Write the repository\'s own private keys to a file, for recovery with stock tools'
@@ -2505,7 +2506,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l until -d 'Stop after this step, component or group' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l confirm -d 'Confirm that this disk may be overwritten, or this machine changed' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l assume-done -d 'Treat this step in doubt as done; repeatable' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l repeat -d 'Run this step in doubt again; repeatable' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l repeat -d 'Run this step in doubt again, or those of a component or group; repeatable' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l once -d 'Apply it once for this name: if such a run has succeeded before, show its result instead' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l secret -d 'Read the secret NAME from the first line of a file; repeatable' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l warm-up -d 'Warm up packs in cold storage, wait until they can be read, and continue' -r -f -a "expedited\t'Minutes; the most expensive, and not available for the deepest storage'

@@ -13,7 +13,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::values::{parse_host, parse_tag};
 use crate::repo::choose::name::{Base, Filter, SnapshotName};
-use crate::repo::choose::{self, Chosen, Shelf};
+use crate::repo::choose::{self, Chosen, SnapshotList};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{Snapshot, host_for_key};
 use crate::repo::visible::tell_revoked;
@@ -151,8 +151,8 @@ pub fn select(
     repository: &Repository,
     names: &[SnapshotName],
     filter: &FilterArgs,
-) -> Result<Shelf, Failure> {
-    let mut shelf = Shelf::read(repository.client(), repository.keyring())?;
+) -> Result<SnapshotList, Failure> {
+    let mut shelf = SnapshotList::read(repository.client(), repository.keyring())?;
     let filter = filter.preferring_own(repository);
     if names.is_empty() {
         if let Some(damage) = shelf.damage(|host| filter.fits_host(host)) {
@@ -211,7 +211,9 @@ pub fn expect_path(
     let failure = Failure::from(missing);
     let repository = reading.repository.repository();
     // If the snapshots cannot be listed, return the original error without a suggestion.
-    let Ok(shelf) = Shelf::read(repository.client(), repository.keyring()) else { return Err(failure) };
+    let Ok(shelf) = SnapshotList::read(repository.client(), repository.keyring()) else {
+        return Err(failure);
+    };
     Err(match elsewhere(reading, &shelf, snapshot, &path) {
         None => failure,
         Some(other) => {
@@ -225,7 +227,7 @@ pub fn expect_path(
 
 /// Builds a hint that names the newest snapshot for which `has` is true.
 pub fn other(repository: &Repository, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
-    let shelf = Shelf::read(repository.client(), repository.keyring()).ok()?;
+    let shelf = SnapshotList::read(repository.client(), repository.keyring()).ok()?;
     let found = shelf.snapshots.iter().rfind(|snapshot| has(snapshot))?;
     Some(format!("{} has one; refer to it as {}", choose::describe(found), shelf.name_of(found)))
 }
@@ -234,7 +236,7 @@ pub fn other(repository: &Repository, has: impl Fn(&Snapshot) -> bool) -> Option
 /// snapshots of the same job, then the newest of other hosts.
 fn elsewhere<'a>(
     reading: &Reading<'_>,
-    shelf: &'a Shelf,
+    shelf: &'a SnapshotList,
     chosen: &Snapshot,
     path: &SnapPath,
 ) -> Option<&'a Snapshot> {

@@ -14,7 +14,7 @@ use crate::base::time::Timestamp;
 use crate::cli::environment::{Base, Environment};
 use crate::cli::exit::Failure;
 use crate::cli::global::GlobalArgs;
-use crate::cli::output::{Once, Output};
+use crate::cli::output::{Output, WarningFilter};
 use crate::cli::secrets::{OtherKeys, PassphraseSource};
 use crate::cli::settings;
 use crate::cli::settings::model::{JobSettings, Settings};
@@ -84,7 +84,7 @@ impl Context {
             output,
             counters: Arc::default(),
             past_damage: RefCell::default(),
-            listener: Listener::new(Arc::new(Once::new(output))),
+            listener: Listener::new(Arc::new(WarningFilter::new(output))),
             has_lost_snapshots: Cell::new(false),
             settings: OnceCell::new(),
             interrupt: Interrupt::default(),

@@ -3,9 +3,8 @@
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
 use crate::cli::context::Context;
-use crate::cli::environment::named;
 use crate::cli::exit::Failure;
-use crate::cli::secrets::PassphraseSource;
+use crate::cli::secrets::{self, PassphraseSource};
 use crate::cli::settings::database::DatabaseSettings;
 use crate::cli::settings::model::JobSettings;
 use crate::repo::attachment::{Attachment, ContributeError, Contributor, Necessity, Sink, is_name};
@@ -116,9 +115,7 @@ fn server(settings: &DatabaseSettings) -> Result<Server, Failure> {
 pub fn password(settings: &DatabaseSettings) -> Result<Option<SecretText>, Failure> {
     let whose = format!("the password of the database {}", settings.name);
     if let Some(name) = &settings.password_env {
-        let value = named(name).and_then(|value| value.into_string().ok());
-        let missing = || Failure::new(ErrorKind::Key, format!("the variable {name} is not set: {whose}"));
-        return value.map(|value| Some(SecretText::new(value))).ok_or_else(missing);
+        return secrets::read_variable(name).map(Some).map_err(|failure| failure.context(whose));
     }
     let file = settings.password_file.clone().map(PassphraseSource::File);
     let source = file.or_else(|| settings.password_command.clone().map(PassphraseSource::Command));

@@ -19,7 +19,7 @@ use crate::health::record::Records;
 use crate::health::seen::Seen;
 use crate::notify::entry::State;
 use crate::notify::outbox::Outbox;
-use crate::plan::apply::cut_off::{CutOff, cut_off};
+use crate::plan::apply::cut_off::{InterruptedRun, cut_off};
 use crate::repo::open::Repository;
 use crate::repo::snapshot;
 use crate::runbook::runs::Runs;
@@ -123,7 +123,7 @@ fn unfinished(runs: &Runs) -> Vec<Problem> {
 /// Interrupted rescues and plans.
 fn restores(state: &Path) -> Vec<Problem> {
     let rescues = rescues::unfinished(state);
-    let is_part = |run: &CutOff| rescues.iter().any(|rescue| rescue.plans.contains(&run.plan));
+    let is_part = |run: &InterruptedRun| rescues.iter().any(|rescue| rescue.plans.contains(&run.plan));
     let plans = cut_off(state).into_iter().filter(|run| !is_part(run)).map(|run| {
         let text =
             format!("this restore was interrupted; {} of {} steps are done", run.steps_done, run.steps);

@@ -8,7 +8,7 @@ use crate::base::time::Clock as _;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
 use crate::cli::settings::model::JobSettings;
-use crate::maintain::lock::extend::{self, Extended, Trouble};
+use crate::maintain::lock::extend::{self, Extended, ObjectFailure};
 use crate::maintain::lock::ledger::Ledger;
 use crate::maintain::lock::{self, LockError, Place, scope};
 use crate::repo::snapshot::object_key;
@@ -117,7 +117,7 @@ pub fn after_backup(
         let troubles = match renewed {
             Ok(troubles) => troubles,
             Err(error) => {
-                vec![Trouble { key: title(place), why: Failure::from(&error).message().to_owned() }]
+                vec![ObjectFailure { key: title(place), why: Failure::from(&error).message().to_owned() }]
             }
         };
         tell_troubles(context, place, &troubles);
@@ -132,7 +132,7 @@ fn renew(
     policy: &LockPolicy,
     (window, keep_evidence): (Duration, Duration),
     report: &BackupReport,
-) -> Result<Vec<Trouble>, LockError> {
+) -> Result<Vec<ObjectFailure>, LockError> {
     let interrupt = context.interrupt().map_err(|_| LockError::Interrupted)?;
     let locking = lock::Context { monitor: &Silent, interrupt };
     let now = SystemClock.now();
@@ -149,7 +149,7 @@ fn renew(
     let held = vault.map(|vault| place.client.finish(vault.retention(&own, None)));
     if matches!(held, Some(Ok(None))) {
         let why = "the server accepted its lock but did not keep it; see `lifeboat store probe`".into();
-        troubles.push(Trouble { key: own.to_string(), why });
+        troubles.push(ObjectFailure { key: own.to_string(), why });
     }
     let _ = ledger.save(now);
     Ok(troubles)
@@ -168,7 +168,7 @@ pub fn renew_keys(
 }
 
 /// Reports objects that could not be locked.
-pub fn tell_troubles(context: &Context, place: &Place, troubles: &[Trouble]) {
+pub fn tell_troubles(context: &Context, place: &Place, troubles: &[ObjectFailure]) {
     const SHOWN: usize = 5;
     for trouble in troubles.iter().take(SHOWN) {
         context.output.warning(&format!("{} is not locked as it should be: {}", trouble.key, trouble.why));

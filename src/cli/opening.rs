@@ -241,7 +241,8 @@ pub fn lock_epochs(repository: &Repository) -> Result<Option<UnixListener>, Fail
         Ok(lock) => Ok(Some(lock)),
         Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => {
             let text = "another process on this machine is pruning this repository or removing a key";
-            Err(Failure::new(ErrorKind::Busy, text).hint("try again when it has finished"))
+            Err(Failure::new(ErrorKind::Busy, text)
+                .hint(format!("try again when it has finished; `ss -xlp | grep {name}` names the process")))
         }
         Err(error) => Err(SysError::new("lock", name, error).into()),
     }

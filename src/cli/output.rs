@@ -133,18 +133,18 @@ impl Output {
 
 /// Deduplicates warnings. An unusable cache or state directory is reported only once, whatever the cause.
 #[derive(Debug)]
-pub struct Once {
+pub struct WarningFilter {
     output: Output,
     told: Mutex<HashSet<String>>,
 }
 
-impl Once {
+impl WarningFilter {
     pub fn new(output: Output) -> Self {
         Self { output, told: Mutex::default() }
     }
 }
 
-impl Monitor for Once {
+impl Monitor for WarningFilter {
     fn event(&self, event: Event<'_>) {
         let (matter, text) = match event {
             Event::Warning(text) => (text, text.to_owned()),

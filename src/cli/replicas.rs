@@ -24,7 +24,7 @@ use crate::store::key::Key;
 use crate::store::replicas::breaker::State;
 use crate::store::replicas::meet::{Token, nothing_there};
 use crate::store::replicas::status::{ReplicaState, SetState};
-use crate::store::replicas::{Filling, Opened, ReplicatedStore, Set, SetError};
+use crate::store::replicas::{FillContext, Opened, ReplicatedStore, Set, SetError};
 use crate::sys::file::create_private_dir;
 use crate::text::format;
 
@@ -144,7 +144,7 @@ pub fn finish(client: &Client, interrupt: &Interrupt) -> Option<SetState> {
     let set = client.store().replicas()?.set();
     client.ask_replicas(|set| set.settle(SETTLE_LIMIT));
     let until = Some(Instant::now() + DRAIN_LIMIT);
-    let filling = Filling { vouching: spare::VOUCHING, monitor: &Silent, interrupt, until };
+    let filling = FillContext { vouching: spare::VOUCHING, monitor: &Silent, interrupt, until };
     for (at, member) in set.members().iter().enumerate() {
         // A replica that still stalls or fails is left to `replica sync` and the next backup.
         let is_well = member.state() == State::Closed && member.tails.load(Ordering::SeqCst) == 0;

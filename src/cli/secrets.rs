@@ -12,7 +12,7 @@ use zeroize::Zeroizing;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
-use crate::cli::environment::Environment;
+use crate::cli::environment::{Environment, named};
 use crate::cli::exit::Failure;
 use crate::cli::global::GlobalArgs;
 use crate::cli::settings::repository::RepositorySettings;
@@ -123,6 +123,13 @@ pub fn read_file(path: &Path, kind: &str) -> Result<SecretText, Failure> {
     let file = UntilSignal::open(path)
         .map_err(|error| Failure::new(ErrorKind::Key, format!("cannot read {}: {error}", what())))?;
     first_line(file, &what())
+}
+
+/// Reads a secret from the first line of an environment variable.
+pub fn read_variable(name: &str) -> Result<SecretText, Failure> {
+    let what = format!("the variable {name}");
+    let value = named(name).ok_or_else(|| Failure::new(ErrorKind::Key, format!("{what} is not set")))?;
+    first_line(value.as_encoded_bytes(), &what)
 }
 
 fn read_command(command: &str, kind: &str) -> Result<SecretText, Failure> {

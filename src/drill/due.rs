@@ -11,7 +11,7 @@ use crate::text::format;
 pub const EVERY: Duration = Duration::from_secs(90 * 86_400);
 
 /// The current circumstances, with which a drill is compared.
-pub struct Now<'a> {
+pub struct Circumstances<'a> {
     pub time: Timestamp,
     pub every: Duration,
     /// The version of lifeboat.
@@ -22,7 +22,7 @@ pub struct Now<'a> {
 }
 
 /// Why a new drill is due; `None` while this one is valid.
-pub fn due(drill: &Drill, rehearsal: &Rehearsal, now: &Now<'_>) -> Option<String> {
+pub fn due(drill: &Drill, rehearsal: &Rehearsal, now: &Circumstances<'_>) -> Option<String> {
     let age = now.time.seconds.saturating_sub(drill.finished.seconds).max(0) as u64;
     if matches!(rehearsal.verdict(), Verdict::Damage | Verdict::Partial) {
         Some("it did not pass".into())
@@ -56,7 +56,8 @@ mod tests {
         let drill = drill(vec![Rehearsal { plan: "p".into(), ..Rehearsal::default() }]);
         let mut rehearsal = Rehearsal { plan: "p".into(), ..Rehearsal::default() };
         let time = Timestamp { seconds: drill.finished.seconds + 10, nanos: 0 };
-        let now = |time, tool, system, plan| Now { time, every: EVERY, tool, system, plan: Some(plan) };
+        let now =
+            |time, tool, system, plan| Circumstances { time, every: EVERY, tool, system, plan: Some(plan) };
         let late = Timestamp { seconds: time.seconds + EVERY.as_secs() as i64, nanos: 0 };
         assert_eq!(due(&drill, &rehearsal, &now(time, "", "", "p")), None);
         for (now, why) in [

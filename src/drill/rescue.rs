@@ -80,7 +80,7 @@ pub fn prepare(
         .flat_map(|job| job.parts.iter().map(|part| (part.id == job.newest.id, part)))
         .filter(|(_, part)| !components(part, "").is_empty())
         .collect();
-    let mut making = Making { rescue, name, root, parts, left: BTreeSet::new() };
+    let mut making = HostInput { rescue, name, root, parts, left: BTreeSet::new() };
     let mut found = begun.clone();
     let mut plan = making.plan(context, &[], &[], &mut found)?;
     let snapshots = making.parts.iter().map(|(_, part)| *part).collect();
@@ -119,7 +119,7 @@ pub fn prepare(
 }
 
 /// The input for the plan of one host.
-struct Making<'a> {
+struct HostInput<'a> {
     rescue: &'a Rescue,
     name: &'a str,
     root: &'a Path,
@@ -129,7 +129,7 @@ struct Making<'a> {
     left: BTreeSet<Loading>,
 }
 
-impl Making<'_> {
+impl HostInput<'_> {
     /// Builds the plan, taking `lost` paths from `older` snapshots; `None` if nothing can be restored.
     fn plan(
         &self,

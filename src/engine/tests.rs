@@ -17,10 +17,11 @@ use std::sync::{Arc, Mutex, mpsc};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use crate::backup::Context;
 use crate::backup::catalogue::Leniency;
 use crate::backup::options::{BackupOptions, Source};
 use crate::backup::prepare::prepare;
-use crate::backup::run::{Context, backup};
+use crate::backup::run::backup;
 use crate::base::monitor::{Interrupt, Silent};
 use crate::base::role::Role;
 use crate::base::time::Clock as _;

@@ -94,7 +94,7 @@ fn drill_command(name: &str) -> String {
 }
 
 /// A recurring task.
-struct Habit<'a> {
+struct RecurringTask<'a> {
     kind: &'static str,
     name: String,
     /// `host` runs the task; `of` is the host that owns the data.
@@ -108,7 +108,7 @@ struct Habit<'a> {
     command: String,
 }
 
-impl Habit<'_> {
+impl RecurringTask<'_> {
     fn goal(self, noun: &str, now: Timestamp) -> Option<Goal> {
         let every = i64::try_from(self.every?.as_secs()).unwrap_or(i64::MAX);
         let due = self.last.unwrap_or(self.since).seconds.saturating_add(every);
@@ -124,7 +124,7 @@ impl Habit<'_> {
             text.push_str(&format!("; {failed}"));
         }
         let habit = Some((self.of.to_owned(), self.last, self.every?));
-        let Habit { kind, name, host, command, .. } = self;
+        let RecurringTask { kind, name, host, command, .. } = self;
         let (host, due) = (host.to_owned(), Some(due));
         Some(Goal { kind, name, host, is_missed, due, text, command, habit })
     }
@@ -136,7 +136,7 @@ pub fn goals(job: &JobHealth, repository: &RepositoryHealth, here: &str, now: Ti
     // Only local jobs are current; the others date from the last repository query.
     let is_here = job.known_at == now;
     let on = if is_here { String::new() } else { format!("  # on {}", job.host) };
-    let backup = Habit {
+    let backup = RecurringTask {
         kind: "backup",
         name: job.job.clone(),
         host: if is_here { here } else { &job.host },
@@ -150,7 +150,7 @@ pub fn goals(job: &JobHealth, repository: &RepositoryHealth, here: &str, now: Ti
     // Evaluate as of `known_at`: another host may have made backups since that query.
     let mut goals = vec![backup.goal("backup", job.known_at)];
     if is_here {
-        let drill = Habit {
+        let drill = RecurringTask {
             kind: "drill",
             name: job.job.clone(),
             host: here,
@@ -190,7 +190,7 @@ fn of_repository(
 ) -> [Option<Goal>; 4] {
     let wanted = &job.objectives;
     let name = &repository.repository;
-    let check = |data: &str, every, last, option: &str| Habit {
+    let check = |data: &str, every, last, option: &str| RecurringTask {
         kind: "check",
         name: format!("{name}{data}"),
         host: here,

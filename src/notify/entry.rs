@@ -139,7 +139,7 @@ impl Delivery {
 
 /// An escalation in progress.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Ladder {
+pub struct EscalationState {
     /// The steps after the first.
     pub steps: Vec<LadderStep>,
     pub next: usize,
@@ -183,7 +183,7 @@ pub struct Entry {
     pub deliveries: Vec<Delivery>,
     /// Escalations in progress.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub ladders: Vec<Ladder>,
+    pub ladders: Vec<EscalationState>,
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub acknowledged: Vec<Acknowledgement>,
     /// The secret needed to acknowledge the event remotely.

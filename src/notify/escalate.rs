@@ -10,7 +10,7 @@ use crate::notify::error::NotifyError;
 use crate::notify::event::{Action, EventId};
 use crate::notify::model::ChannelKind;
 use crate::notify::notifier::Notifier;
-use crate::notify::route::{Route, Telling, seconds};
+use crate::notify::route::{Route, RoutingKey, seconds};
 
 impl Notifier<'_> {
     /// Does everything that is due: acknowledgements, escalations, deliveries, and removing old entries.
@@ -57,7 +57,7 @@ impl Notifier<'_> {
         let step = ladder.steps[ladder.next].clone();
         ladder.next += 1;
         let number = latest_step(entry) + 1;
-        let telling = Telling { action: Action::Trigger, severity: entry.event.severity, now };
+        let telling = RoutingKey { action: Action::Trigger, severity: entry.event.severity, now };
         let mut route = Route::default();
         step.to.iter().for_each(|name| route.add(self.directory, name, telling));
         let due = route.deliveries.iter().map(|one| one.due).max().unwrap_or(now);

@@ -17,7 +17,7 @@ use crate::notify::error::NotifyError;
 use crate::notify::event::{Action, Event, EventId, Outcome};
 use crate::notify::model::{Directory, Named, Rule};
 use crate::notify::outbox::Outbox;
-use crate::notify::route::{Route, Telling, seconds};
+use crate::notify::route::{Route, RoutingKey, seconds};
 
 pub struct Notifier<'a> {
     /// The configured channels and recipients.
@@ -182,7 +182,7 @@ impl<'a> Notifier<'a> {
 
     fn apply(&self, rule: &Rule, entry: &Entry, is_told: bool, route: &mut Route) {
         let outcome = entry.event.outcome;
-        let telling = Telling {
+        let telling = RoutingKey {
             action: if is_told { Action::Trigger } else { entry.action },
             severity: rule.severity.unwrap_or(entry.event.severity),
             now: self.now().seconds,
@@ -217,7 +217,7 @@ impl<'a> Notifier<'a> {
             Err(NotifyError::NoEvent(_)) => {}
             Err(error) => return Err(error),
         }
-        let telling = Telling { action, severity: event.severity, now: self.now().seconds };
+        let telling = RoutingKey { action, severity: event.severity, now: self.now().seconds };
         let mut route = Route::default();
         to.iter().for_each(|name| route.add(self.directory, name, telling));
         if let Some(name) = escalation {

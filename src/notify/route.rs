@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::notify::entry::{Delivery, Ladder, LadderStep};
+use crate::notify::entry::{Delivery, EscalationState, LadderStep};
 use crate::notify::event::{Action, Severity};
 use crate::notify::model::{Contact, Directory, Escalation, Group, Named};
 use crate::notify::quiet::not_before;
@@ -17,7 +17,7 @@ const STEPS_MAX: usize = 1000;
 
 /// The parts of an event that decide who is notified, and when.
 #[derive(Clone, Copy, Debug)]
-pub struct Telling {
+pub struct RoutingKey {
     /// Whether the event reports a problem, resolves one, or neither.
     pub action: Action,
     pub severity: Severity,
@@ -29,7 +29,7 @@ pub struct Telling {
 #[derive(Debug, Default)]
 pub struct Route {
     pub deliveries: Vec<Delivery>,
-    pub ladders: Vec<Ladder>,
+    pub ladders: Vec<EscalationState>,
     seen: BTreeSet<String>,
 }
 
@@ -41,7 +41,7 @@ impl Route {
     }
 
     /// Adds the recipients that `name` refers to. An unknown name is ignored.
-    pub fn add(&mut self, directory: &Directory, name: &str, telling: Telling) {
+    pub fn add(&mut self, directory: &Directory, name: &str, telling: RoutingKey) {
         match directory.find(name) {
             Some(Named::Contact(contact)) => self.contact(name, contact, telling),
             Some(Named::Channel(_)) => self.channel(name, telling),
@@ -53,20 +53,20 @@ impl Route {
         }
     }
 
-    fn add_contact(&mut self, directory: &Directory, name: &str, telling: Telling) {
+    fn add_contact(&mut self, directory: &Directory, name: &str, telling: RoutingKey) {
         if let Some(contact) = directory.contacts.get(name) {
             self.contact(name, contact, telling);
         }
     }
 
-    fn channel(&mut self, name: &str, telling: Telling) {
+    fn channel(&mut self, name: &str, telling: RoutingKey) {
         if self.seen.insert(name.to_owned()) {
             let channels = [name.to_owned()];
             self.deliveries.push(Delivery::new(None, telling.action, &channels, telling.now, telling.now));
         }
     }
 
-    fn contact(&mut self, name: &str, contact: &Contact, telling: Telling) {
+    fn contact(&mut self, name: &str, contact: &Contact, telling: RoutingKey) {
         if !self.seen.insert(name.to_owned()) {
             return;
         }
@@ -78,7 +78,7 @@ impl Route {
     }
 
     /// Adds the contact currently on call, with the other members as escalation steps.
-    fn on_call(&mut self, directory: &Directory, group: &Group, telling: Telling) {
+    fn on_call(&mut self, directory: &Directory, group: &Group, telling: RoutingKey) {
         let order = call_order(group, telling.now);
         let Some((first, others)) = order.split_first() else { return };
         let before = self.deliveries.len();
@@ -89,7 +89,7 @@ impl Route {
     }
 
     /// Adds the first step of an escalation, and keeps the others for later.
-    pub fn escalation(&mut self, directory: &Directory, escalation: &Escalation, telling: Telling) {
+    pub fn escalation(&mut self, directory: &Directory, escalation: &Escalation, telling: RoutingKey) {
         let rounds = usize::try_from(escalation.repeat).unwrap_or(0) + 1;
         let all = escalation.steps.iter().cycle().take(escalation.steps.len() * rounds);
         let mut steps = all.take(STEPS_MAX);
@@ -101,11 +101,11 @@ impl Route {
         self.ladder(steps.collect(), seconds(first.ack_within), before, telling);
     }
 
-    fn ladder(&mut self, steps: Vec<LadderStep>, ack_within: i64, before: usize, telling: Telling) {
+    fn ladder(&mut self, steps: Vec<LadderStep>, ack_within: i64, before: usize, telling: RoutingKey) {
         if telling.action == Action::Trigger && !steps.is_empty() {
             // The acknowledgement timeout starts when quiet hours end.
             let due = self.deliveries[before..].iter().map(|one| one.due).max().unwrap_or(telling.now);
-            self.ladders.push(Ladder { steps, next: 0, due: due.saturating_add(ack_within) });
+            self.ladders.push(EscalationState { steps, next: 0, due: due.saturating_add(ack_within) });
         }
     }
 }
@@ -130,7 +130,8 @@ mod tests {
     use super::*;
     use crate::notify::fixture::directory;
 
-    const NOW: Telling = Telling { action: Action::Trigger, severity: Severity::Error, now: 1_767_312_000 };
+    const NOW: RoutingKey =
+        RoutingKey { action: Action::Trigger, severity: Severity::Error, now: 1_767_312_000 };
 
     fn told(route: &Route) -> Vec<(&str, Vec<&str>)> {
         let names = |one: &'_ Delivery| one.route.len();
@@ -192,7 +193,7 @@ mod tests {
         let steps: Vec<&str> = route.ladders[0].steps.iter().map(|step| step.to[0].as_str()).collect();
         assert_eq!(steps, ["ben", "anna", "ben"]);
         let mut route = Route::default();
-        let notice = Telling { action: Action::Notice, ..NOW };
+        let notice = RoutingKey { action: Action::Notice, ..NOW };
         route.escalation(&directory, &directory.escalations["site"], notice);
         assert!(route.ladders.is_empty());
     }

@@ -1,8 +1,8 @@
-//! Errors of building, reading and applying plans. Failures of single steps are in the run's record.
+//! Errors of building, reading and applying plans. Failures of single steps go into the run's record.
 
 use std::path::PathBuf;
 
-use crate::base::error_kind::ErrorKind;
+use crate::base::error_kind::{ErrorKind, chain};
 use crate::browse::error::BrowseError;
 use crate::repo::evidence::EvidenceError;
 use crate::repo::snapshot::SnapshotError;
@@ -98,5 +98,33 @@ impl PlanError {
             PlanError::Interrupted => ErrorKind::Interrupted,
             _ => ErrorKind::Failed,
         }
+    }
+}
+
+/// The reason why a step has not succeeded.
+#[derive(Clone, Debug, PartialEq)]
+pub enum StepError {
+    Failed {
+        why: String,
+        /// Whether the failure needs user intervention.
+        needs_person: bool,
+    },
+    Interrupted,
+}
+
+impl<E: std::error::Error> From<E> for StepError {
+    fn from(error: E) -> Self {
+        StepError::failed(chain(&error))
+    }
+}
+
+impl StepError {
+    pub fn failed(why: String) -> Self {
+        StepError::Failed { why, needs_person: false }
+    }
+
+    /// An error for a step that is waiting for the user; `why` says what they must do.
+    pub fn waiting(why: String) -> Self {
+        StepError::Failed { why, needs_person: true }
     }
 }

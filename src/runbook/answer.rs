@@ -12,7 +12,7 @@ use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::crypto::derive::random_bytes;
 use crate::runbook::model::EvidenceForm;
-use crate::runbook::record::{Answer, Ask, AskKind, Deed, StepEnd};
+use crate::runbook::record::{Answer, Ask, AskKind, OperatorAction, StepEnd};
 use crate::runbook::state::{Progress, RunState};
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
@@ -22,7 +22,7 @@ pub const NOTE_MAX_CHARS: usize = 16_384;
 
 impl Answer {
     /// A new answer with a random id.
-    pub fn new(step: &str, deed: Deed, by: &str, via: &str, time: Timestamp) -> Self {
+    pub fn new(step: &str, deed: OperatorAction, by: &str, via: &str, time: Timestamp) -> Self {
         Self {
             id: hex::encode(&random_bytes::<8>()),
             step: step.to_owned(),
@@ -106,12 +106,12 @@ pub fn judge(state: &RunState, answer: &Answer) -> Result<(), String> {
             "{label} is a {role}'s key slot: answering needs a maintainer's or restorer's key"
         ));
     }
-    if answer.deed == Deed::Abort {
+    if answer.deed == OperatorAction::Abort {
         return Ok(());
     }
     let path = &answer.step;
     let Some(step) = state.steps.get(path) else { return Err(format!("step {path} has not begun")) };
-    if answer.deed == Deed::Done
+    if answer.deed == OperatorAction::Done
         && let Some(approval) = approval_left(state, path)
     {
         return Err(format!(
@@ -119,7 +119,7 @@ pub fn judge(state: &RunState, answer: &Answer) -> Result<(), String> {
              again"
         ));
     }
-    if matches!(answer.deed, Deed::Done | Deed::Repeat) {
+    if matches!(answer.deed, OperatorAction::Done | OperatorAction::Repeat) {
         let is_open = matches!(step.progress, Progress::InDoubt | Progress::Ended(_))
             && state.ended(path).is_none_or(|end| end == StepEnd::Failed);
         return if is_open {
@@ -139,7 +139,7 @@ pub fn judge(state: &RunState, answer: &Answer) -> Result<(), String> {
     let same = |other: &&Answer| {
         other.by == answer.by || (answer.slot.is_some() && other.slot.as_ref() == answer.slot.as_ref())
     };
-    if answer.deed == Deed::Approve && asked.answers.iter().any(|other| same(&other)) {
+    if answer.deed == OperatorAction::Approve && asked.answers.iter().any(|other| same(&other)) {
         return Err(format!("{} has answered already", answer.by));
     }
     Ok(())
@@ -156,11 +156,11 @@ fn approval_left<'a>(state: &'a RunState, path: &str) -> Option<&'a str> {
 
 /// Whether the answer is valid for this question.
 fn fits(ask: &Ask, answer: &Answer, path: &str) -> Result<(), String> {
-    let deeds: &[Deed] = match ask.kind {
-        AskKind::Approval => &[Deed::Approve, Deed::Refuse],
-        AskKind::Acknowledgement => &[Deed::Ack],
-        AskKind::Manual => &[Deed::Ack, Deed::Fail],
-        AskKind::Choice => &[Deed::Choose],
+    let deeds: &[OperatorAction] = match ask.kind {
+        AskKind::Approval => &[OperatorAction::Approve, OperatorAction::Refuse],
+        AskKind::Acknowledgement => &[OperatorAction::Ack],
+        AskKind::Manual => &[OperatorAction::Ack, OperatorAction::Fail],
+        AskKind::Choice => &[OperatorAction::Choose],
     };
     if !deeds.contains(&answer.deed) {
         let how = match ask.kind {
@@ -181,7 +181,7 @@ fn fits(ask: &Ask, answer: &Answer, path: &str) -> Result<(), String> {
             ));
         }
     }
-    if answer.deed == Deed::Ack {
+    if answer.deed == OperatorAction::Ack {
         let has_note = answer.note.as_ref().is_some_and(|note| !note.trim().is_empty());
         match ask.evidence {
             EvidenceForm::Text if !has_note && answer.file.is_none() => {
@@ -200,13 +200,13 @@ fn fits(ask: &Ask, answer: &Answer, path: &str) -> Result<(), String> {
 mod tests {
     use super::leave;
     use crate::base::time::Timestamp;
-    use crate::runbook::record::{Answer, Deed};
+    use crate::runbook::record::{Answer, OperatorAction};
 
     #[test]
     fn an_answer_whose_id_is_no_plain_name_is_left_nowhere() {
         let dir = tempfile::tempdir().unwrap();
         let inbox = dir.path().join("inbox");
-        let mut answer = Answer::new("a", Deed::Ack, "ann", "command", Timestamp::default());
+        let mut answer = Answer::new("a", OperatorAction::Ack, "ann", "command", Timestamp::default());
         leave(&inbox, &answer).unwrap();
         for id in ["../evil", "/tmp/evil", "a/b", "..", "", &"x".repeat(129), "a\0b"] {
             answer.id = id.to_owned();

@@ -131,7 +131,7 @@ impl Archive {
 }
 
 /// Uploads a run's journal to the repository, and downloads people's answers.
-pub struct Courier {
+pub struct JournalSync {
     archive: Archive,
     run: String,
     journal: PathBuf,
@@ -142,7 +142,7 @@ pub struct Courier {
     seen: std::collections::BTreeSet<Key>,
 }
 
-impl Courier {
+impl JournalSync {
     pub fn new(archive: Archive, run: &str, journal: &Path, inbox: &Path) -> Self {
         Self {
             archive,
@@ -265,7 +265,7 @@ impl Courier {
 mod tests {
     use std::sync::Arc;
 
-    use super::{Archive, Courier, Part};
+    use super::{Archive, JournalSync, Part};
     use crate::base::limits::RECORD_MAX_BYTES;
     use crate::base::role::Role;
     use crate::base::time::Timestamp;
@@ -275,7 +275,7 @@ mod tests {
     use crate::repo::slots::NewSlot;
     use crate::runbook::claims::Claim;
     use crate::runbook::memory::MemoryStore;
-    use crate::runbook::record::{Answer, Deed, Header, Mode, Record, SCHEMA};
+    use crate::runbook::record::{Answer, Header, Mode, OperatorAction, Record, SCHEMA};
     use crate::runbook::runs::Runs;
     use crate::store::client::Client;
     use crate::store::key::Key;
@@ -323,10 +323,10 @@ mod tests {
         }
 
         /// One that takes the repository for empty, as after an answer that was lost.
-        fn courier(&self) -> Courier {
+        fn courier(&self) -> JournalSync {
             let archive = self.archive(Role::Maintainer, "here");
             let mut courier =
-                Courier::new(archive, "r-1", &self.runs.journal("r-1"), &self.runs.inbox("r-1"));
+                JournalSync::new(archive, "r-1", &self.runs.journal("r-1"), &self.runs.inbox("r-1"));
             courier.copied = Some(0);
             courier
         }
@@ -415,7 +415,7 @@ mod tests {
         // What only a keeper may read is an error that stays, to a writer.
         let keeper = fixture.archive(Role::Maintainer, "m");
         keeper.put(&key("answer-0000000000000001"), Audience::Keepers, TIME, &"x").unwrap();
-        let answer = Answer::new("a", Deed::Ack, "ann", "command", TIME);
+        let answer = Answer::new("a", OperatorAction::Ack, "ann", "command", TIME);
         writer.answer("r-1", &answer).unwrap();
         let mut courier = fixture.courier();
         courier.archive = writer;
@@ -464,7 +464,7 @@ mod tests {
     fn an_answer_whose_id_is_not_that_of_its_key_is_not_brought() {
         let fixture = fixture();
         let writer = fixture.archive(Role::Writer, "web1");
-        let mut answer = Answer::new("a", Deed::Ack, "ann", "command", TIME);
+        let mut answer = Answer::new("a", OperatorAction::Ack, "ann", "command", TIME);
         for (name, id) in [("answer-1", "../evil"), ("answer-2", "another"), ("answer-a.b", "a.b")] {
             answer.id = id.into();
             writer.put(&key(name), Audience::Everyone, TIME, &answer).unwrap();

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::hex;
 use crate::base::time::Timestamp;
 use crate::crypto::derive::{random_bytes, random_secret};
-use crate::runbook::record::Deed;
+use crate::runbook::record::OperatorAction;
 use crate::sys::error::SysError;
 use crate::sys::file::{create_private, create_private_dir, read_bounded};
 
@@ -29,7 +29,7 @@ const KEY_TRIES: u32 = 10;
 pub struct Grant {
     pub run: String,
     pub step: String,
-    pub deed: Deed,
+    pub deed: OperatorAction,
     /// The selected option, if the step is a choice.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub value: Option<String>,
@@ -93,7 +93,7 @@ impl Links {
     }
 
     /// A new grant with a random id.
-    pub fn grant(run: &str, step: &str, deed: Deed, who: &str, expires: i64) -> Grant {
+    pub fn grant(run: &str, step: &str, deed: OperatorAction, who: &str, expires: i64) -> Grant {
         Grant {
             run: run.to_owned(),
             step: step.to_owned(),
@@ -131,7 +131,7 @@ impl Links {
 mod tests {
     use super::{LinkError, Links};
     use crate::base::time::Timestamp;
-    use crate::runbook::record::Deed;
+    use crate::runbook::record::OperatorAction;
 
     const NOW: Timestamp = Timestamp { seconds: 1000, nanos: 0 };
 
@@ -139,7 +139,7 @@ mod tests {
     fn a_link_says_what_it_may_do_and_nothing_else_is_believed() {
         let dir = tempfile::tempdir().unwrap();
         let links = Links::open(dir.path()).unwrap();
-        let grant = Links::grant("r", "approve_it", Deed::Approve, "alice", 2000);
+        let grant = Links::grant("r", "approve_it", OperatorAction::Approve, "alice", 2000);
         let token = links.token(&grant);
         assert_eq!(Links::open(dir.path()).unwrap().read(&token, NOW), Ok(grant));
         for at in 0..token.len() {

@@ -86,7 +86,7 @@ pub struct Ask {
 /// An action that a person can take on a run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Deed {
+pub enum OperatorAction {
     Approve,
     Refuse,
     /// Acknowledge, or report a manual step as done.
@@ -101,18 +101,18 @@ pub enum Deed {
     Abort,
 }
 
-impl Deed {
+impl OperatorAction {
     /// The action in the past tense, to follow a name: "alice approved".
     pub fn past(self) -> &'static str {
         match self {
-            Deed::Approve => "approved",
-            Deed::Refuse => "refused",
-            Deed::Ack => "acknowledged",
-            Deed::Fail => "reported failure",
-            Deed::Choose => "chose",
-            Deed::Done => "said it is done",
-            Deed::Repeat => "said to repeat it",
-            Deed::Abort => "aborted the run",
+            OperatorAction::Approve => "approved",
+            OperatorAction::Refuse => "refused",
+            OperatorAction::Ack => "acknowledged",
+            OperatorAction::Fail => "reported failure",
+            OperatorAction::Choose => "chose",
+            OperatorAction::Done => "said it is done",
+            OperatorAction::Repeat => "said to repeat it",
+            OperatorAction::Abort => "aborted the run",
         }
     }
 }
@@ -123,7 +123,7 @@ pub struct Answer {
     pub id: String,
     /// The step's path; empty if the answer applies to the whole run.
     pub step: String,
-    pub deed: Deed,
+    pub deed: OperatorAction,
     /// The name that the person gave.
     pub by: String,
     /// How the answer arrived: `command`, `link`, `terminal` or `repository`.

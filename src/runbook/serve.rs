@@ -25,7 +25,7 @@ use crate::base::time::Clock;
 use crate::runbook::answer::{NOTE_MAX_CHARS, judge, leave};
 use crate::runbook::error::RunbookError;
 use crate::runbook::link::{Grant, Links};
-use crate::runbook::record::{Answer, Deed, Mode};
+use crate::runbook::record::{Answer, Mode, OperatorAction};
 use crate::runbook::runs::Runs;
 use crate::runbook::state::{RunState, StepState};
 use crate::store::place::percent_decode;
@@ -131,7 +131,9 @@ fn handle(
 ) -> Response<Full<Bytes>> {
     let now = context.clock.now();
     let grant = match context.links.read(token, now) {
-        Ok(grant) if refuses && grant.deed == Deed::Approve => Grant { deed: Deed::Refuse, ..grant },
+        Ok(grant) if refuses && grant.deed == OperatorAction::Approve => {
+            Grant { deed: OperatorAction::Refuse, ..grant }
+        }
         Ok(grant) => grant,
         Err(error) => {
             let advice = "<p>Ask for a new one, or answer with <code>lifeboat runbook</code>.</p>";
@@ -151,7 +153,7 @@ fn handle(
     (answer.id, answer.value) = (grant.id.clone(), grant.value.clone());
     answer.note = note.clone().flatten();
     let mut judged = judge(&read.state, &answer);
-    if note.is_none() && judged.is_err() && grant.deed == Deed::Ack {
+    if note.is_none() && judged.is_err() && grant.deed == OperatorAction::Ack {
         // If only the note is missing, still show the form, where it can be entered.
         let with_note = Answer { note: Some("x".into()), ..answer.clone() };
         judged = judge(&read.state, &with_note);
@@ -181,15 +183,18 @@ fn form(grant: &Grant, state: &RunState) -> Response<Full<Bytes>> {
     let title = step.map_or("", |step| step.title.as_str());
     let question = step.and_then(|step| step.asked.as_ref()).map_or("", |asked| asked.ask.question.as_str());
     let button = match grant.deed {
-        Deed::Approve => "Approve".to_owned(),
-        Deed::Refuse => "Refuse".to_owned(),
-        Deed::Fail => "It cannot be done".to_owned(),
-        Deed::Choose => format!("Choose: {}", grant.value.as_deref().unwrap_or_default()),
-        Deed::Abort => "End the run".to_owned(),
+        OperatorAction::Approve => "Approve".to_owned(),
+        OperatorAction::Refuse => "Refuse".to_owned(),
+        OperatorAction::Fail => "It cannot be done".to_owned(),
+        OperatorAction::Choose => format!("Choose: {}", grant.value.as_deref().unwrap_or_default()),
+        OperatorAction::Abort => "End the run".to_owned(),
         _ => "Acknowledge".to_owned(),
     };
-    let refuse =
-        if grant.deed == Deed::Approve { "&emsp;<button name=\"refuse\">Refuse</button>" } else { "" };
+    let refuse = if grant.deed == OperatorAction::Approve {
+        "&emsp;<button name=\"refuse\">Refuse</button>"
+    } else {
+        ""
+    };
     let drill = if state.header.mode == Mode::Drill { "<p><b>This is a drill.</b></p>" } else { "" };
     let body = format!(
         "{drill}<p style=\"white-space:pre-wrap\">{}</p>{}\

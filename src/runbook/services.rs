@@ -24,11 +24,11 @@ pub struct Message {
     /// Whether the message is part of a drill, in which case the sender marks it as such.
     pub is_drill: bool,
     /// The question that the message asks, if any.
-    pub asks: Option<Asks>,
+    pub asks: Option<OpenQuestion>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
-pub struct Asks {
+pub struct OpenQuestion {
     pub run: String,
     pub step: String,
     pub kind: AskKind,

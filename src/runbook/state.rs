@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::base::time::Timestamp;
 use crate::runbook::model::Action;
 use crate::runbook::read;
-use crate::runbook::record::{Answer, Ask, Deed, Entry, Header, Record, RunEnd, StepEnd};
+use crate::runbook::record::{Answer, Ask, Entry, Header, OperatorAction, Record, RunEnd, StepEnd};
 
 /// The recorded reason for skipping a step with `drill = "skip"`.
 pub const SKIPPED_IN_DRILL: &str = "this is a drill";
@@ -227,9 +227,11 @@ impl RunState {
     fn answer(&mut self, answer: &Answer) {
         self.taken.insert(answer.id.clone());
         match answer.deed {
-            Deed::Abort => self.abort = Some(answer.clone()),
-            Deed::Done | Deed::Repeat => {
-                if let Some(step) = self.steps.get_mut(&answer.step).filter(|_| answer.deed == Deed::Repeat) {
+            OperatorAction::Abort => self.abort = Some(answer.clone()),
+            OperatorAction::Done | OperatorAction::Repeat => {
+                if let Some(step) =
+                    self.steps.get_mut(&answer.step).filter(|_| answer.deed == OperatorAction::Repeat)
+                {
                     step.repeated = Some(answer.id.clone());
                 }
                 self.decisions.insert(answer.step.clone(), answer.clone());

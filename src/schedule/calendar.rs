@@ -2,9 +2,16 @@
 
 use std::time::Duration;
 
+use chrono::{Datelike as _, NaiveDate};
+
+use crate::text::zone::Zone;
+
 /// A human-readable description of the schedule syntax.
 pub const EXPECTED: &str = "\"hourly\", or days and times such as \"daily 02:17\", \"daily 06:00,18:00\", \
                             \"mon,thu 22:00\" or \"monthly 04:30\"";
+
+pub const FORGET_DAILY: &str = "daily 04:20";
+pub const FORGET_WEEKLY: &str = "sun 04:20";
 
 const WEEK: [&str; 7] = ["sun", "mon", "tue", "wed", "thu", "fri", "sat"];
 
@@ -17,6 +24,10 @@ pub struct Calendar {
     pub cron: Vec<String>,
     /// Runs are at most this far apart.
     gap_hours: u64,
+    /// `daily`, `monthly`, or names of weekdays.
+    days: String,
+    /// Hour and minute of each run on these days, in ascending order.
+    times: Vec<(u8, u8)>,
 }
 
 impl Calendar {
@@ -27,6 +38,8 @@ impl Calendar {
                 systemd: vec!["*-*-* *:00".into()],
                 cron: vec!["0 * * * *".into()],
                 gap_hours: 1,
+                days: "daily".into(),
+                times: (0..24).map(|hour| (hour, 0)).collect(),
             });
         }
         let (days, times) = text.split_once(' ').ok_or("it needs days and times")?;
@@ -43,14 +56,42 @@ impl Calendar {
                 (format!("{days} *-*-*"), format!("* * {}", numbers.join(",")), idle as u64 + 1)
             }
         };
-        let mut calendar = Self { systemd: Vec::new(), cron: Vec::new(), gap_hours: gap_days * 24 };
+        let (systemd, cron, gap_hours) = (Vec::new(), Vec::new(), gap_days * 24);
+        let mut calendar = Self { systemd, cron, gap_hours, days: days.into(), times: Vec::new() };
         for time in times.split(',') {
             let (hour, minute) =
                 clock(time.trim()).ok_or_else(|| format!("`{time}` is not a time of day"))?;
             calendar.systemd.push(format!("{date} {hour:02}:{minute:02}"));
             calendar.cron.push(format!("{minute} {hour} {cron_days}"));
+            calendar.times.push((hour, minute));
         }
+        calendar.times.sort_unstable();
         Ok(calendar)
+    }
+
+    /// The runs after `seconds` since 1970, in ascending order, with times of day in `zone`.
+    pub fn runs_after(&self, seconds: i64, zone: Zone) -> impl Iterator<Item = i64> {
+        let days = zone.clock(seconds).into_iter().flat_map(|clock| clock.date().iter_days());
+        let of_day = move |day: NaiveDate| {
+            self.times.iter().filter_map(move |(hour, minute)| {
+                zone.seconds(day.and_hms_opt((*hour).into(), (*minute).into(), 0)?)
+            })
+        };
+        days.filter(|day| self.runs_on(*day)).flat_map(of_day).filter(move |run| *run > seconds)
+    }
+
+    fn runs_on(&self, day: NaiveDate) -> bool {
+        match self.days.as_str() {
+            "daily" => true,
+            "monthly" => day.day() == 1,
+            days => days.contains(WEEK[day.weekday().num_days_from_sunday() as usize]),
+        }
+    }
+
+    /// The schedule of `forget` for a job with this one: weekly, unless there are several backups a day. One
+    /// run forgets only a limited number of snapshots, so a week of those would pile up.
+    pub fn forgetting(&self) -> &'static str {
+        if self.times.len() > 1 { FORGET_DAILY } else { FORGET_WEEKLY }
     }
 
     /// The age at which a backup is overdue: two hours are allowed for jitter and for the run itself.
@@ -97,6 +138,23 @@ mod tests {
         }
         for text in ["", "daily", "daily 24:00", "daily 2", "someday 02:00", "mon,,tue 02:00", "02:17"] {
             assert!(Calendar::parse(text).is_err(), "{text}");
+        }
+    }
+
+    #[test]
+    fn runs_are_predicted_on_the_days_and_at_the_times_of_the_schedule() {
+        let zone = Zone::parse("Europe/Berlin").unwrap();
+        let friday = zone.parse_time("2026-03-27T12:00").unwrap();
+        for (text, wanted) in [
+            ("hourly", ["03-27 13:00 CET", "03-27 14:00 CET", "03-27 15:00 CET"]),
+            ("daily 18:00,06:00", ["03-27 18:00 CET", "03-28 06:00 CET", "03-28 18:00 CET"]),
+            ("sun,thu 02:30", ["03-29 03:30 CEST", "04-02 02:30 CEST", "04-05 02:30 CEST"]),
+            ("monthly 04:30", ["04-01 04:30 CEST", "05-01 04:30 CEST", "06-01 04:30 CEST"]),
+        ] {
+            let calendar = Calendar::parse(text).unwrap();
+            let runs: Vec<String> =
+                calendar.runs_after(friday, zone).take(3).map(|run| zone.show(run)).collect();
+            assert_eq!(runs, wanted.map(|run| format!("2026-{run}")), "{text}");
         }
     }
 

@@ -114,7 +114,7 @@ impl Walk<'_, '_> {
         }
     }
 
-    fn value(&mut self, value: &Value<'_>, kind: Kind, name: &str, around: &[Field]) {
+    fn value(&mut self, value: &Value<'_>, kind: Kind, name: &str, siblings: &[Field]) {
         let (inner, of) = (value.get_ref(), format!("`{name}`"));
         match (kind, inner) {
             (Kind::Table(fields) | Kind::Rules(fields), DeValue::Table(table)) => {
@@ -124,7 +124,7 @@ impl Walk<'_, '_> {
                 items.iter().for_each(|item| self.item(item, kind, fields, name));
             }
             (Kind::Nested, DeValue::Array(items)) => {
-                items.iter().for_each(|item| self.item(item, kind, around, name));
+                items.iter().for_each(|item| self.item(item, kind, siblings, name));
             }
             (Kind::Named(fields), DeValue::Table(tables)) => {
                 tables.iter().for_each(|(key, value)| self.named(key, value, fields, name));

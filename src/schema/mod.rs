@@ -15,7 +15,7 @@ use toml::de::DeValue;
 pub const PATTERNS: &str = "a list of patterns in gitignore syntax, such as [\"*.tmp\", \"/cache/\"]";
 
 /// Validates a string; the error says why it cannot be used.
-pub type Judge = fn(&str) -> Result<(), String>;
+pub type Validator = fn(&str) -> Result<(), String>;
 
 /// The type of a value.
 #[derive(Clone, Copy, Debug)]
@@ -28,9 +28,9 @@ pub enum Kind {
     /// A list of such paths.
     Paths,
     /// A string that must pass a check, with a human-readable description of what is expected.
-    Checked(&'static str, Judge),
+    Checked(&'static str, Validator),
     /// A list of `Checked` strings.
-    CheckedList(&'static str, Judge),
+    CheckedList(&'static str, Validator),
     Word(&'static [&'static str]),
     /// A list of words chosen from a fixed set.
     Words(&'static [&'static str]),

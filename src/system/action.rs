@@ -235,6 +235,11 @@ impl DiskIdentity {
         self.names(other) || other.names(self)
     }
 
+    /// True if a second examination of a disk has found the same hardware. Device nodes may differ.
+    pub fn is_unchanged(&self, now: &DiskIdentity) -> bool {
+        (&self.wwn, &self.serial, &self.model) == (&now.wwn, &now.serial, &now.model)
+    }
+
     /// True if the disk can be identified only by its path.
     pub fn is_anonymous(&self) -> bool {
         self.wwn.is_none() && self.serial.is_none()

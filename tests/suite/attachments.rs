@@ -4,12 +4,13 @@
 use std::fs;
 use std::io::{self, Read};
 
+use lifeboat::backup::Context;
 use lifeboat::backup::catalogue::Leniency;
 use lifeboat::backup::error::BackupError;
 use lifeboat::backup::options::{BackupOptions, Source};
 use lifeboat::backup::prepare::prepare;
 use lifeboat::backup::report::BackupReport;
-use lifeboat::backup::run::{Context, backup};
+use lifeboat::backup::run::backup;
 use lifeboat::base::monitor::{Interrupt, Silent};
 use lifeboat::base::role::Role;
 use lifeboat::crypto::identities::IdentitySet;

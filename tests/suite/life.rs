@@ -11,6 +11,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use lifeboat::crypto::x25519::Identity;
+
 use crate::cold::fake::{Conditions, Fake};
 use crate::world::{World, assert_same, files_below, noise, wait_for};
 
@@ -522,4 +524,108 @@ fn prune_and_its_dry_run_report_by_how_much_the_repository_shrinks() {
         let net = report["bytes_freed"].as_u64().unwrap() - report["bytes_written"].as_u64().unwrap();
         assert!(net.abs_diff(before - repository_bytes(&world)) < 100_000, "{report}");
     }
+}
+
+/// Three snapshots. Only the first has `old`; the first two have the first part of `long`. Returns their ids,
+/// and the pack with that data.
+fn with_a_pack_to_lose() -> (World, Vec<String>, std::path::PathBuf) {
+    let world = World::new();
+    let source = world.path("source");
+    fs::create_dir_all(source.join("dir")).unwrap();
+    let mut ids = Vec::new();
+    let mut back_up =
+        || ids.push(world.json(&["backup", "source", "--json"])["snapshot"].as_str().unwrap().into());
+    fs::write(source.join("dir/old"), noise(300_000, 1)).unwrap();
+    fs::write(source.join("long"), noise(600_000, 2)).unwrap();
+    back_up();
+    let pack =
+        world.objects("packs").into_iter().max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap();
+    fs::remove_file(source.join("dir/old")).unwrap();
+    fs::write(source.join("dir/new"), noise(100_000, 3)).unwrap();
+    fs::write(source.join("long"), [noise(600_000, 2), noise(600_000, 4)].concat()).unwrap();
+    back_up();
+    fs::remove_file(source.join("long")).unwrap();
+    back_up();
+    (world, ids, pack)
+}
+
+#[test]
+fn repair_gives_up_lost_data_only_on_request_and_restores_still_name_it() {
+    for is_deleted in [true, false] {
+        let (world, before, pack) = with_a_pack_to_lose();
+        if is_deleted {
+            fs::remove_file(&pack).unwrap();
+            let prune = world.run(&["prune"]);
+            assert!(prune.status == Some(4) && prune.stderr.contains("repair --snapshots"), "{prune:?}");
+        } else {
+            fs::write(&pack, vec![0; fs::metadata(&pack).unwrap().len() as usize]).unwrap();
+        }
+        assert_eq!(
+            (world.run(&["check", "--read-data"]).status, world.run(&["repair"]).status),
+            (Some(4), Some(4))
+        );
+        let plan = world.run(&["repair", "--snapshots", "--dry-run"]);
+        let named = ["dir/old: its contents are lost", "long: parts of it are lost"];
+        assert!(plan.status == Some(4) && named.iter().all(|line| plan.stdout.contains(line)), "{plan:?}");
+        assert_eq!(ids(&world), before);
+        assert_eq!(world.run(&["repair", "--snapshots"]).status, Some(4));
+        let after = ids(&world);
+        assert!(after.len() == 3 && after[2] == before[2] && !before.contains(&after[0]), "{after:?}");
+        for words in ["repair --snapshots", "prune --max-unused 0%", "check --read-data", "repair"] {
+            let run = world.run(&words.split(' ').collect::<Vec<_>>());
+            assert_eq!(run.status, Some(0), "{words} {run:?}");
+        }
+        assert_eq!((ids(&world), pack.exists()), (after.clone(), false));
+        let from = format!("{}:{}", after[1], world.path("source").display());
+        let restore = world.run(&["restore", &from, "--target", "out"]);
+        assert!(restore.status == Some(3) && restore.stderr.contains("long"), "{restore:?}");
+        let long = fs::read(world.path("out/long")).unwrap();
+        assert!(long[..300_000] == [0; 300_000] && long[600_000..] == noise(600_000, 4));
+        assert!(fs::read(world.path("out/dir/new")).unwrap() == noise(100_000, 3));
+    }
+}
+
+#[test]
+fn repair_leaves_protected_snapshots_alone_and_a_copy_brings_back_what_it_gave_up() {
+    let (world, before, pack) = with_a_pack_to_lose();
+    let (repo, other) = (world.path("repo").display().to_string(), world.path("other").display().to_string());
+    let status = |words: &[&str]| world.run(words).status;
+    let identity = fs::read_to_string(world.path("identity")).unwrap();
+    let recipient = Identity::parse(identity.trim()).unwrap().to_recipient().to_string();
+    assert_eq!(status(&["init", "--repo", &other, "--like", &repo, "--recipient", &recipient]), Some(0));
+    assert_eq!((status(&["copy", "--to", &other]), status(&["protect", &before[0]])), (Some(0), Some(0)));
+    fs::remove_file(pack).unwrap();
+    let run = world.run(&["repair", "--snapshots"]);
+    assert!(run.status == Some(4) && run.stdout.contains("is not replaced: it is protected"), "{run:?}");
+    assert!(ids(&world).contains(&before[0]) && !ids(&world).contains(&before[1]));
+    let run = world.run(&["copy", "--repo", &other, "--to", &repo]);
+    assert_eq!((run.status, ids(&world).len()), (Some(0), 3), "{run:?}");
+    for (at, id) in ids(&world).iter().enumerate() {
+        assert_eq!(status(&["restore", id, "--target", &format!("out{at}")]), Some(0), "{at}");
+    }
+}
+
+#[test]
+fn nothing_is_forgotten_of_a_job_that_is_overdue_by_its_schedule() {
+    let world = World::new();
+    fs::create_dir(world.path("source")).unwrap();
+    let text = format!(
+        "[job.app]\nsources = [{:?}]\nschedule = \"mon,thu 02:00\"\nretention = {{ keep_last = 1 }}\n",
+        world.path("source")
+    );
+    fs::write(world.path("lifeboat.toml"), text).unwrap();
+    let run = |words: &[&str]| world.json(&[words, &["--config", "lifeboat.toml", "--json"]].concat());
+    fs::write(world.path("source/file"), "text").unwrap();
+    run(&["backup", "app", "--time", "9 days ago"]);
+    let simulated = run(&["forget", "app", "--keep-within", "26d", "--simulate", "1y"]);
+    let left = simulated["groups"][0]["simulated"].as_array().unwrap().len();
+    assert!((7..=8).contains(&left), "two a week, even without a second snapshot: {left}");
+    run(&["backup", "app", "--time", "5 days ago"]);
+    for words in [&["forget", "app"][..], &["forget", "--keep-last", "1"]] {
+        assert_eq!(run(words)["groups"][0]["snapshots"][0]["why"], "the job is overdue");
+    }
+    run(&["backup", "app"]);
+    assert_eq!(run(&["forget", "app"])["forgotten"], 2);
+    back_up(&world, 1);
+    assert!(world.run(&["forget", "--keep-last", "1"]).stderr.contains("grouped by host and sources"));
 }

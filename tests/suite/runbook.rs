@@ -8,7 +8,7 @@ use std::process::{Child, Command, Stdio};
 use std::thread;
 use std::time::Duration;
 
-use lifeboat::runbook::record::{Answer, AskKind, Deed, Record};
+use lifeboat::runbook::record::{Answer, AskKind, OperatorAction, Record};
 use lifeboat::runbook::runs::Runs;
 use lifeboat::runbook::state::{Progress, RunState};
 use serde_json::Value;
@@ -119,9 +119,9 @@ impl Site {
         for (path, step) in state.waiting().filter(|(_, step)| step.progress == Progress::Waiting) {
             let Some(asked) = &step.asked else { continue };
             let deed = match asked.ask.kind {
-                AskKind::Approval => Deed::Approve,
-                AskKind::Choice => Deed::Choose,
-                AskKind::Manual | AskKind::Acknowledgement => Deed::Ack,
+                AskKind::Approval => OperatorAction::Approve,
+                AskKind::Choice => OperatorAction::Choose,
+                AskKind::Manual | AskKind::Acknowledgement => OperatorAction::Ack,
             };
             for person in 0..asked.ask.quorum as usize {
                 let by = asked.ask.who.get(person).cloned().unwrap_or(format!("person{person}"));

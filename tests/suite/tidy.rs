@@ -56,7 +56,10 @@ impl Source {
         let whole = tests.iter().any(|end| name.ends_with(end))
             || name.starts_with("tests/")
             || name.contains("/tests/");
-        let marked = code.lines().position(|line| line.trim_start().starts_with("#[cfg(test)]"));
+        // Shipped code may follow a single item for tests, but not a module of tests.
+        let lines: Vec<&str> = code.lines().collect();
+        let opens_module = |line: &str| line.split(' ').any(|word| word == "mod") && line.ends_with('{');
+        let marked = lines.windows(2).position(|pair| pair[0] == "#[cfg(test)]" && opens_module(pair[1]));
         let tests_from = if whole { 0 } else { marked.unwrap_or(usize::MAX) };
         Self { name, text, code, tests_from }
     }
@@ -220,30 +223,30 @@ fn every_file_says_what_it_is_for_and_is_not_too_long() {
 /// Lines before tests that each folder of src/ may have. Raising a budget takes a reason, in the commit that
 /// does it: first look for what the folder has twice, or no longer needs.
 const BUDGETS: &[(&str, usize)] = &[
-    ("backup", 5150),
+    ("backup", 5260),
     ("base", 1000),
     ("browse", 2880),
     ("chunker", 150),
-    ("cli", 28520),
+    ("cli", 29590),
     ("compress", 300),
     ("crypto", 1670),
-    ("drill", 3030),
+    ("drill", 3110),
     ("filter", 1375),
     ("health", 2050),
     ("index", 2000),
-    ("maintain", 7250),
-    ("notify", 3550),
+    ("maintain", 7820),
+    ("notify", 3970),
     ("pack", 500),
-    ("plan", 7750),
-    ("remake", 1540),
-    ("repo", 8880),
-    ("restore", 6360),
-    ("runbook", 7300),
-    ("schedule", 300),
+    ("plan", 7920),
+    ("remake", 1820),
+    ("repo", 8980),
+    ("restore", 6560),
+    ("runbook", 7590),
+    ("schedule", 390),
     ("schema", 810),
-    ("store", 8740),
+    ("store", 8940),
     ("sys", 5800),
-    ("system", 14660),
+    ("system", 15330),
     ("text", 850),
 ];
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use crate::backup::error::BackupError;
 use crate::backup::prepare::{Resolved, prepare};
 use crate::backup::report::BackupReport;
-use crate::backup::run::{self, Context as BackupContext};
+use crate::backup::{Context as BackupContext, run};
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Event;
 use crate::base::role::Role;
@@ -28,7 +28,7 @@ use crate::cli::values::{parse_host, parse_size, parse_tag, parse_time};
 use crate::cli::{databases, locks, opening, replicas};
 use crate::health::change::suspicion;
 use crate::health::record::{Figures, Records};
-use crate::notify::event::{Outcome as How, Severity};
+use crate::notify::event::{Outcome as EventOutcome, Severity};
 use crate::repo::attachment::Contributor;
 use crate::repo::open::Repository;
 use crate::sys::clock::SystemClock;
@@ -332,7 +332,7 @@ fn tell_suspicion(context: &Context, activity: &mut Activity) {
         severity: Some(Severity::Error),
         ..activity.clone()
     };
-    notifying::tell(context, &alarm, How::Notice, &text);
+    notifying::tell(context, &alarm, EventOutcome::Notice, &text);
     activity.figures.suspicion = Some(text);
 }
 
@@ -387,8 +387,8 @@ fn back_up(
     let repository = opening::repository(context, job, Role::Writer)?;
     let client = repository.client().clone();
     let progress = context.output.progress();
-    let around = BackupContext { monitor: &progress, interrupt, clock: &SystemClock };
-    let report = until_it_counts(args, context, &task, &repository, resolved, &around)?;
+    let engine = BackupContext { monitor: &progress, interrupt, clock: &SystemClock };
+    let report = until_it_counts(args, context, &task, &repository, resolved, &engine)?;
     progress.finish();
     let state = replicas::finish(&client, interrupt);
     *figures = report::figures(&report, state.as_ref());
@@ -413,18 +413,18 @@ fn until_it_counts(
     task: &Task<'_>,
     repository: &Repository,
     mut resolved: Resolved,
-    around: &BackupContext<'_>,
+    engine: &BackupContext<'_>,
 ) -> Result<BackupReport, Failure> {
     for _ in 0..RESTARTS_MAX {
-        match protected(context, task, repository.clone(), resolved, around)? {
+        match protected(context, task, repository.clone(), resolved, engine)? {
             Err(error) if error.is_overtaken() && task.options.source.can_be_repeated() => {}
             result => return Ok(result?),
         }
         let text = "`lifeboat prune` has invalidated this backup; it starts over";
-        around.monitor.event(Event::Warning(text));
+        engine.monitor.event(Event::Warning(text));
         resolved = resolve(args, context, task)?;
     }
-    Ok(protected(context, task, repository.clone(), resolved, around)??)
+    Ok(protected(context, task, repository.clone(), resolved, engine)??)
 }
 
 /// Runs the backup inside the job's `Protection`. The outer error comes from setting up the protection, the
@@ -434,14 +434,14 @@ fn protected(
     task: &Task<'_>,
     repository: Repository,
     resolved: Resolved,
-    around: &BackupContext<'_>,
+    engine: &BackupContext<'_>,
 ) -> Result<Result<BackupReport, BackupError>, Failure> {
     let Some(job) = task.job else {
-        return Ok(run::backup(repository, &task.options, resolved, around));
+        return Ok(run::backup(repository, &task.options, resolved, engine));
     };
-    let runners = Runners::new(job.0, around.interrupt);
+    let runners = Runners::new(job.0, engine.interrupt);
     let (resolved, protection) = protect::begin(context, job, repository.state_dir(), resolved, &runners)?;
-    let result = run::backup(repository, &task.options, resolved, around);
+    let result = run::backup(repository, &task.options, resolved, engine);
     protection.end(context);
     Ok(result)
 }

@@ -19,7 +19,7 @@ use crate::cli::{opening, replicas};
 use crate::crypto::derive::random_bytes;
 use crate::health::record::Figures;
 use crate::maintain::check::report::CheckReport;
-use crate::maintain::check::{CheckOptions, Checking, ReadData, check};
+use crate::maintain::check::{self, CheckOptions, ReadData, check};
 use crate::repo::chain;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
@@ -177,7 +177,7 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     }
     let indexed = repository.load_index()?;
     let progress = context.output.progress();
-    let checking = Checking {
+    let checking = check::Context {
         repository: &indexed,
         monitor: &progress,
         interrupt,

@@ -17,10 +17,10 @@ use crate::cli::values::parse_snapshot;
 use crate::cli::{opening, replicas};
 use crate::maintain::repair::lost_packs;
 use crate::remake;
-use crate::remake::copy::{Copier, Fate};
+use crate::remake::copy::{Copier, CopyResult};
 use crate::remake::error::RemakeError;
 use crate::repo::choose::name::SnapshotName;
-use crate::repo::choose::{Shelf, describe};
+use crate::repo::choose::{SnapshotList, describe};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::sys::clock::SystemClock;
@@ -97,7 +97,7 @@ struct Row {
     host: String,
     time: Timestamp,
     #[serde(flatten)]
-    fate: Fate,
+    fate: CopyResult,
     #[serde(skip)]
     name: String,
 }
@@ -116,16 +116,11 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     let source = opening::able(context, None, Role::Restorer, "copying snapshots")?;
     let target = open_target(args, context, &source)?;
     let chosen = select(context, &source, &args.snapshots, &args.filter)?.snapshots;
-    let all = Shelf::read(source.client(), source.keyring())?.snapshots;
+    let all = SnapshotList::read(source.client(), source.keyring())?.snapshots;
     let indexed = source.load_index()?;
     let progress = context.output.progress();
     let reading = Reading { repository: &indexed, monitor: &progress, interrupt, threads: process::cpus() };
-    let remaking = remake::Context {
-        monitor: &progress,
-        clock: &SystemClock,
-        threads: process::cpus(),
-        tool: concat!("lifeboat ", env!("CARGO_PKG_VERSION")).into(),
-    };
+    let remaking = remake::Context::of(&reading, &SystemClock);
     let client = target.client().clone();
     let mut copier = Copier::new(&reading, &all, target.clone(), &remaking)?;
     let heals = !args.dry_run && has_losses(&copier, &target)?;
@@ -164,8 +159,8 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         context.output.warning(&format!("{to} had lost data, which was sent again"));
     }
     let is_damaged = |row: &Row| match &row.fate {
-        Fate::Copied { lost, .. } | Fate::Incomplete { lost, .. } => lost.count > 0,
-        fate => matches!(fate, Fate::Unreadable { .. }),
+        CopyResult::Copied { lost, .. } | CopyResult::Incomplete { lost, .. } => lost.count > 0,
+        fate => matches!(fate, CopyResult::Unreadable { .. }),
     };
     Ok(if rows.iter().any(is_damaged) {
         Outcome::Told(ErrorKind::Damage)
@@ -210,10 +205,10 @@ fn copy_each(
 ) -> Result<(), RemakeError> {
     for snapshot in chosen {
         let mut fate = copier.plan(snapshot);
-        if heals && matches!(fate, Fate::Present { .. }) {
+        if heals && matches!(fate, CopyResult::Present { .. }) {
             copier.heal(snapshot)?;
         }
-        if matches!(fate, Fate::Planned) {
+        if matches!(fate, CopyResult::Planned) {
             if args.only_newer && copier.has_later(snapshot) {
                 continue;
             }
@@ -235,34 +230,34 @@ fn tell(context: &Context, document: &Document<'_>) -> CommandResult {
     let (mut copied, mut present) = (0, 0);
     for Row { fate, name, .. } in document.snapshots {
         let line = match fate {
-            Fate::Copied { copy, stored_bytes, .. } => {
+            CopyResult::Copied { copy, stored_bytes, .. } => {
                 copied += 1;
                 format!("copied {name}: {} there, {} stored", copy.short(), format::size(*stored_bytes))
             }
-            Fate::Planned => {
+            CopyResult::Planned => {
                 copied += 1;
                 format!("would copy {name}")
             }
-            Fate::Present { copy } => {
+            CopyResult::Present { copy } => {
                 present += 1;
                 if context.output.verbose == 0 {
                     continue;
                 }
                 format!("{name} was copied before: {}", copy.short())
             }
-            Fate::Incomplete { copy, .. } => {
+            CopyResult::Incomplete { copy, .. } => {
                 present += 1;
                 format!("{name} was copied before, incomplete: {}", copy.short())
             }
-            Fate::Forgotten { copy } => format!(
+            CopyResult::Forgotten { copy } => format!(
                 "{name} was forgotten there; `lifeboat undelete {} --repo {}` brings it back",
                 copy.short(),
                 escape::shell(&document.to)
             ),
-            Fate::Unreadable { why } => format!("not copied, damaged: {name}: {why}"),
+            CopyResult::Unreadable { why } => format!("not copied, damaged: {name}: {why}"),
         };
         text.push_str(&format!("{}\n", escape::text(&line)));
-        if let Fate::Copied { lost, .. } | Fate::Incomplete { lost, .. } = fate
+        if let CopyResult::Copied { lost, .. } | CopyResult::Incomplete { lost, .. } = fate
             && lost.count > 0
         {
             let missing = format::counted(lost.count, "entry is", "entries are");

@@ -21,7 +21,7 @@ use crate::cli::settings::model::JobSettings;
 use crate::cli::settings::retention::RetentionSettings;
 use crate::cli::values::{parse_duration, parse_host};
 use crate::cli::{health, opening, replicas};
-use crate::repo::forget::{Deed, New, decide};
+use crate::repo::forget::{DecisionKind, New, decide};
 use crate::repo::open::Repository;
 use crate::repo::visible::Visibility;
 use crate::sys::clock::SystemClock;
@@ -62,7 +62,9 @@ pub struct Args {
     #[arg(long)]
     pub force: bool,
 
-    /// Show which snapshots would be left after this time if backups continue as before, and forget nothing
+    /// Show which snapshots would be left after this time if backups continue, and forget nothing
+    ///
+    /// Backups and `forget` run by the job's schedule. Without one, backups continue at their usual rate.
     #[arg(long, value_name = "INTERVAL", value_parser = parse_simulation, conflicts_with = "prune")]
     pub simulate: Option<Duration>,
 
@@ -82,7 +84,10 @@ pub struct Args {
 fn parse_simulation(text: &str) -> Result<Duration, String> {
     match text.strip_suffix('y').and_then(|years| years.parse::<u32>().ok()) {
         Some(years) if years <= 100 => Ok(Duration::from_secs(u64::from(years) * 365 * 86_400)),
-        _ => parse_duration(text).map_err(|why| format!("{why}, or years such as 1y")),
+        _ => match parse_duration(text).map_err(|why| format!("{why}, or years such as 1y"))? {
+            time if time.as_secs() > 36_500 * 86_400 => Err("at most 100 years can be simulated".into()),
+            time => Ok(time),
+        },
     }
 }
 
@@ -138,7 +143,8 @@ fn forget(
     let (groups, skipped) = plan(args, wanted, &repository, &protected, now, context)?;
     let forgotten: Vec<_> = groups.iter().flat_map(GroupPlan::forgotten).collect();
     if args.acts() && !forgotten.is_empty() {
-        let new = New { deed: Deed::Forget, snapshots: forgotten.clone(), until: None, undoes: Vec::new() };
+        let new =
+            New { deed: DecisionKind::Forget, snapshots: forgotten.clone(), until: None, undoes: Vec::new() };
         decide(client, keyring, new, now)?;
         // Refresh the local records, or `status` would show stale data.
         let title = context.repository(job)?.title();
@@ -147,6 +153,11 @@ fn forget(
         }
     }
     show(context, &groups, forgotten.len(), args)?;
+    if matches!(wanted, Wanted::Everything) && groups.iter().any(|plan| plan.group.job.is_none()) {
+        context
+            .output
+            .note("snapshots without a job are grouped by host and sources; each group has its own count");
+    }
     let mut is_complete = true;
     if let Wanted::Jobs(jobs) = wanted
         && args.follows_configuration()
@@ -207,9 +218,12 @@ pub fn show(context: &Context, plans: &[GroupPlan], count: usize, args: &Args) -
     if !output.quiet && plans.iter().any(|plan| !plan.verdicts.is_empty()) {
         output.table(&table)?;
     }
-    for plan in plans {
-        let Some(simulated) = &plan.simulated else { continue };
+    for plan in plans.iter().filter(|_| args.simulate.is_some()) {
         let of = plan.group.job.clone().unwrap_or_else(|| plan.group.sources.join(" "));
+        let Some(simulated) = &plan.simulated else {
+            output.warning(&format!("{of} cannot be simulated: it needs a schedule, or two snapshots"));
+            continue;
+        };
         let times: Vec<String> = simulated.iter().map(|time| format::timestamp(*time)).collect();
         let left = format::counted(simulated.len() as u64, "snapshot", "snapshots");
         output.text(&format!("{of} on {}: {left} then\n  {}\n", plan.group.title, times.join("\n  ")))?;

@@ -155,8 +155,7 @@ fn push(url: &str, text: String, context: &Context) -> Result<(), Failure> {
     let instance = percent(&notifying::host(context));
     let place = format!("{}/metrics/job/lifeboat/instance/{instance}", url.trim_end_matches('/'));
     let request = HttpRequest::new("PUT", place).body(prometheus::CONTENT_TYPE, text);
-    let answer = HttpClient::new(HttpOptions::default()).and_then(|client| client.send(&request));
-    let answer = answer.map_err(|error| Failure::of(error.kind(), &error))?;
+    let answer = HttpClient::new(HttpOptions::default())?.send(&request)?;
     if answer.is_success() {
         return Ok(());
     }

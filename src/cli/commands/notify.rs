@@ -16,7 +16,7 @@ use crate::cli::notifying::{self, Notifications};
 use crate::cli::values::parse_duration;
 use crate::notify::entry::{Acknowledgement, Entry, State};
 use crate::notify::error::NotifyError;
-use crate::notify::event::{Event, Outcome as How, Severity};
+use crate::notify::event::{Event, Outcome as EventOutcome, Severity};
 use crate::notify::model::Rule;
 use crate::notify::notifier::{Notifier, Raised};
 use crate::text::{escape, format};
@@ -152,7 +152,7 @@ pub struct SendArgs {
     #[arg(long, value_name = "TEXT")]
     pub text: Option<String>,
     /// The outcome; bad ones can be acknowledged and escalate
-    #[arg(long, value_name = "WORD", default_value = "notice", value_parser = words(How::WORDS))]
+    #[arg(long, value_name = "WORD", default_value = "notice", value_parser = words(EventOutcome::WORDS))]
     pub outcome: String,
     /// The severity (default: that of the outcome)
     #[arg(long, value_name = "WORD", value_parser = words(Severity::WORDS))]
@@ -277,14 +277,14 @@ pub fn send(args: &SendArgs, context: &Context) -> CommandResult {
         return Err(Failure::from(NotifyError::NoEscalation(name.clone())));
     }
     // Clap accepts no other words.
-    let outcome = How::parse(&args.outcome).unwrap_or(How::Notice);
+    let outcome = EventOutcome::parse(&args.outcome).unwrap_or(EventOutcome::Notice);
     let host = notifying::host(context);
     let matter = args.key.clone().unwrap_or_else(|| args.title.clone());
     let mut event =
         Event::new(notifier.now(), &host, "message", outcome, &matter, &args.title).with_text(text_of(args)?);
     event.severity = args.severity.as_deref().and_then(Severity::parse).unwrap_or(event.severity);
     event.is_drill = args.drill;
-    let everything = How::ALL.to_vec();
+    let everything = EventOutcome::ALL.to_vec();
     let rule = Rule { on: everything, escalation: args.escalation.clone(), ..Rule::to(args.to.clone()) };
     let raised = notifier.raise(event, &[&rule])?;
     let done = notifier.run(notifications.directory.wait)?;

@@ -10,7 +10,7 @@ use crate::cli::exit::{CommandResult, Failure};
 use crate::cli::values::{parse_end, parse_snapshot};
 use crate::cli::{opening, replicas};
 use crate::repo::choose::name::SnapshotName;
-use crate::repo::forget::{Decisions, Deed, New, decide};
+use crate::repo::forget::{DecisionKind, Decisions, New, decide};
 use crate::sys::clock::SystemClock;
 use crate::text::format;
 
@@ -46,9 +46,14 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let chosen = select(context, &repository, &args.snapshots, &FilterArgs::default())?;
     let snapshots: Vec<_> = chosen.snapshots.iter().map(|snapshot| snapshot.id).collect();
     let new = if args.release {
-        Decisions::read(client, keyring)?.undo(Deed::Protect, &snapshots)
+        Decisions::read(client, keyring)?.undo(DecisionKind::Protect, &snapshots)
     } else {
-        New { deed: Deed::Protect, snapshots: snapshots.clone(), until: args.until, undoes: Vec::new() }
+        New {
+            deed: DecisionKind::Protect,
+            snapshots: snapshots.clone(),
+            until: args.until,
+            undoes: Vec::new(),
+        }
     };
     decide(client, keyring, new, SystemClock.now())?;
     let longer = match args.until {

@@ -7,7 +7,7 @@ use crate::base::time::Timestamp;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{locks, opening};
-use crate::maintain::lock::extend::Trouble;
+use crate::maintain::lock::extend::ObjectFailure;
 use crate::maintain::lock::{self, Place};
 use crate::maintain::recover::copy::{self, Copied};
 use crate::maintain::recover::{self, Change, Changed, Comparison, Recovered};
@@ -326,7 +326,7 @@ fn told_applied(done: &Recovered) -> String {
     text
 }
 
-fn told_troubles(troubles: &[Trouble]) -> String {
+fn told_troubles(troubles: &[ObjectFailure]) -> String {
     let mut text = String::new();
     for trouble in troubles.iter().take(SHOWN) {
         text.push_str(&format!(

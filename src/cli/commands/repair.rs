@@ -1,4 +1,6 @@
-//! `lifeboat repair`: rebuilds the index from the packs.
+//! `lifeboat repair`: rebuilds small objects and the index, and replaces damaged snapshots on request.
+
+mod snapshots;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
@@ -6,7 +8,7 @@ use crate::base::time::Clock as _;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::{opening, replicas};
-use crate::maintain::repair::repair_index;
+use crate::maintain::repair::{RepairReport, repair_index};
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
@@ -14,20 +16,31 @@ use crate::text::{escape, format};
 ///
 /// Writes the config, key slots, and the records of `forget` and `prune` again from their spare copies. Reads
 /// and verifies the packs that are missing from the index, and adds them again. `lifeboat check` says whether
-/// that is necessary. A restorer's key is required. Snapshots are not changed; to repair damaged copies on
-/// replicas, use `lifeboat replica sync --deep`.
+/// that is necessary. A restorer's key is required. Snapshots are only changed with --snapshots. To find and
+/// repair every damaged copy on replicas, use `lifeboat replica sync --deep`.
 ///
 /// If the config itself is lost, name the key from `lifeboat key export` with --identity. The exit status is
-/// 4 if something cannot be repaired.
+/// 4 if something is lost or cannot be repaired.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
-    "lifeboat repair --dry-run": "What needs repair?",
-    "lifeboat repair": "Mend it.",
+    "lifeboat repair --dry-run": "Show what needs repair.",
+    "lifeboat repair": "Repair it.",
+    "lifeboat repair --snapshots --dry-run": "Show which files of which snapshots have lost data.",
+    "lifeboat repair --snapshots": "Give up the lost data, and keep the rest of these snapshots.",
 })]
 pub struct Args {
     /// Show what would be done, and change nothing
     #[arg(long, short = 'n')]
     pub dry_run: bool,
+
+    /// Give up lost data: replace each damaged snapshot with what is left of it
+    ///
+    /// A last resort, so that `lifeboat prune` works again. Lost parts of files become zeros, and lost
+    /// directories become empty; a restore still names them. Run `lifeboat check --read-data` first to find
+    /// all damage, and then a backup, which stores again what the sources still have. The damaged snapshots
+    /// are forgotten, not deleted. Protected snapshots are left alone.
+    #[arg(long)]
+    pub snapshots: bool,
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
@@ -35,24 +48,41 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let progress = context.output.progress();
     let report = repair_index(&repository, &progress, context.interrupt()?, args.dry_run, SystemClock.now())?;
     progress.finish();
-    let outcome = match report.objects_lost.is_empty() && report.packs_lost.is_empty() {
-        true if args.dry_run => Outcome::Done,
-        true => replicas::ended(context, repository.client()),
-        false => Outcome::Told(ErrorKind::Damage),
+    let mut damaged = Vec::new();
+    let searched = if args.snapshots {
+        snapshots::repair(context, &repository, args.dry_run, &mut damaged)
+    } else {
+        Ok(())
     };
-    if context.output.json {
+    if !context.output.json {
+        show(context, args, &report)?;
+        context.output.text(&snapshots::text(&damaged, args.dry_run))?;
+    } else if searched.is_ok() {
         let (schema, dry_run) = ("lifeboat.repair/1", args.dry_run);
-        context.output.document(&object! { schema, dry_run, #[serde(flatten)] report: &report })?;
-        return Ok(outcome);
+        let document = object! { schema, dry_run, #[serde(flatten)] report: &report, snapshots: &damaged };
+        context.output.document(&document)?;
     }
+    searched?;
+    // A lost pack does not matter if no snapshot turns out to need it.
+    let has_lost_data = if args.snapshots { !damaged.is_empty() } else { !report.packs_lost.is_empty() };
+    Ok(if has_lost_data || !report.objects_lost.is_empty() {
+        Outcome::Told(ErrorKind::Damage)
+    } else if args.dry_run {
+        Outcome::Done
+    } else {
+        replicas::ended(context, repository.client())
+    })
+}
+
+fn show(context: &Context, args: &Args, report: &RepairReport) -> CommandResult {
     for name in &report.objects_lost {
         let what = format!("{name} is damaged, and no copy of it is intact; see `lifeboat man disaster`");
         context.output.warn(&escape::text(&what));
     }
-    for name in &report.packs_lost {
+    for name in report.packs_lost.iter().filter(|_| !args.snapshots) {
         context.output.warn(&format!(
             "pack {name} is missing or damaged, and nothing here can replace it: the next backup replaces \
-             any data that the sources still have, and `lifeboat check` names the rest"
+             any data that the sources still have, and `lifeboat repair --snapshots --dry-run` names the rest"
         ));
     }
     if report.decisions_dropped > 0 {
@@ -81,5 +111,5 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             format::counted(report.segments_replaced, "damaged segment", "damaged segments"),
         ))?;
     }
-    Ok(outcome)
+    Ok(Outcome::Done)
 }

@@ -16,13 +16,12 @@ use crate::remake;
 use crate::remake::error::RemakeError;
 use crate::remake::rewrite::{Changes, Removed, Rewriter};
 use crate::repo::choose::name::SnapshotName;
-use crate::repo::choose::{Shelf, describe};
+use crate::repo::choose::{SnapshotList, describe};
 use crate::repo::forget::Decisions;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::store::client::Client;
 use crate::sys::clock::SystemClock;
-use crate::sys::process;
 use crate::text::{escape, format};
 
 /// Maximum number of removed paths printed per snapshot.
@@ -116,15 +115,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let repository = reading.repository.repository();
     let chosen = select(context, repository, &args.snapshots, &FilterArgs::default())?.snapshots;
     refuse_protected(repository, &chosen)?;
-    let all = Shelf::read(repository.client(), repository.keyring())?.snapshots;
-    let around = remake::Context {
-        monitor: reading.monitor,
-        clock: &SystemClock,
-        threads: process::cpus(),
-        tool: concat!("lifeboat ", env!("CARGO_PKG_VERSION")).into(),
-    };
+    let all = SnapshotList::read(repository.client(), repository.keyring())?.snapshots;
+    let remaking = remake::Context::of(&reading, &SystemClock);
     let changes = Changes { exclude: args.exclude.clone(), tag: args.tag.clone(), untag: args.untag.clone() };
-    let mut rewriter = Rewriter::new(&reading, &all, changes, &around)?;
+    let mut rewriter = Rewriter::new(&reading, &all, changes, &remaking)?;
     let mut rows = Vec::new();
     let result = rewrite_each(args, &mut rewriter, &chosen, &mut rows);
     let unmatched_patterns = rewriter.unmatched();

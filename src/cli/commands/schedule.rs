@@ -23,7 +23,7 @@ use crate::health::picture::span;
 use crate::health::problems::{Problem, SCHEDULE};
 use crate::health::record::Records;
 use crate::notify::alarm::advice;
-use crate::notify::event::Outcome as How;
+use crate::notify::event::Outcome as EventOutcome;
 use crate::schedule::files::{Scheduler, Task, WATCH};
 use crate::schedule::later::{POWER, is_metered, is_on_battery};
 use crate::store::client::Client;
@@ -206,7 +206,7 @@ pub fn inactive(context: &Context) -> Option<Problem> {
 pub fn watch(context: &Context) -> Option<Problem> {
     let (inactive, active) = inactive_and_active(context)?;
     let text = advice(&format!("The task {INACTIVE}."), "lifeboat schedule install");
-    inactive.iter().for_each(|task| notifying::tell(context, &activity(task), How::Failed, &text));
+    inactive.iter().for_each(|task| notifying::tell(context, &activity(task), EventOutcome::Failed, &text));
     active.iter().for_each(|task| resolve(task, context));
     problem(INACTIVE, &inactive)
 }
@@ -254,13 +254,13 @@ pub fn run_task(name: &str, context: &Context) -> CommandResult {
     let task = found.inspect_err(|failure| {
         if context.has_settings() {
             let text = advice(failure.message(), "lifeboat schedule install");
-            notifying::tell(context, &Activity::begin("schedule", name), How::Failed, &text);
+            notifying::tell(context, &Activity::begin("schedule", name), EventOutcome::Failed, &text);
         } else if last_valid::load(context).is_some() {
             let task = tasks(context).unwrap_or_default().into_iter().find(|task| task.name == name);
             let activity = task.as_ref().map_or_else(|| Activity::begin("schedule", name), activity);
             // The remaining lines quote the configuration, which may contain passwords.
             let text = advice(failure.message().lines().next().unwrap_or_default(), "lifeboat config check");
-            notifying::tell(context, &activity, How::Failed, &text);
+            notifying::tell(context, &activity, EventOutcome::Failed, &text);
         }
     })?;
     last_valid::save(context);
@@ -292,9 +292,8 @@ fn postpone(task: &Task, why: &str, context: &Context) -> CommandResult {
         let now = SystemClock.now();
         let record = Records::open(&context.state_dir()?).expected("backup", job, now)?;
         let age_seconds = now.seconds - record.done_at().unwrap_or(record.known_since).seconds;
-        let rpo = context.settings()?.job[job].objectives.rpo;
-        if age_seconds.unsigned_abs() > rpo.map_or(task.calendar.overdue_hours() * 3600, |rpo| rpo.as_secs())
-        {
+        let limit = context.settings()?.job[job].overdue_after();
+        if limit.is_some_and(|limit| age_seconds.unsigned_abs() > limit.as_secs()) {
             let text = format!("{why}, and {job} has not been backed up for {}", span(age_seconds));
             let result = Err(Failure::new(ErrorKind::Failed, text));
             let repository = Some(task.repository.clone());

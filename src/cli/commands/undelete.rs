@@ -9,7 +9,7 @@ use crate::base::time::Clock as _;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
-use crate::repo::forget::{Deed, decide};
+use crate::repo::forget::{DecisionKind, decide};
 use crate::repo::revoke;
 use crate::repo::snapshot::{self, Snapshot};
 use crate::repo::visible::{Return, Visibility};
@@ -72,7 +72,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         }
     }
     let ids: Vec<SnapshotId> = chosen.iter().map(|snapshot| snapshot.id).collect();
-    decide(client, keyring, visibility.decisions.undo(Deed::Forget, &ids), SystemClock.now())?;
+    decide(client, keyring, visibility.decisions.undo(DecisionKind::Forget, &ids), SystemClock.now())?;
     if chosen.iter().any(|one| visibility.can_admit(one)) {
         let _lock = opening::lock_epochs(&repository)?;
         revoke::admit(&repository, &chosen, &process::host_name(), SystemClock.now())?;

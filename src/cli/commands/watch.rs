@@ -17,7 +17,7 @@ use crate::health::goals::Goal;
 use crate::health::problems::Problem;
 use crate::health::screen;
 use crate::notify::entry::Entry;
-use crate::notify::event::Outcome as How;
+use crate::notify::event::Outcome as EventOutcome;
 use crate::notify::notifier::Notifier;
 use crate::sys::clock::SystemClock;
 use crate::sys::service::Service;
@@ -148,8 +148,9 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
 /// True if an alarm for the objective is open.
 fn is_told_missed(notifier: &Notifier<'_>, key: &str) -> Result<bool, Failure> {
     let found = notifier.outbox.list()?;
-    let is_it =
-        |entry: &Entry| entry.is_open() && entry.event.key == key && entry.event.outcome == How::Missed;
+    let is_it = |entry: &Entry| {
+        entry.is_open() && entry.event.key == key && entry.event.outcome == EventOutcome::Missed
+    };
     Ok(found.entries.iter().any(is_it))
 }
 

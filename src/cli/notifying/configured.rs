@@ -6,8 +6,8 @@ use std::time::Duration;
 use crate::base::secret::SecretText;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
+use crate::cli::secrets;
 use crate::cli::settings::notify as settings;
-use crate::cli::{environment, secrets};
 use crate::notify::channel::Secrets;
 use crate::notify::model::{Directory, Rule, SecretSource};
 use crate::notify::notifier::Notifier;
@@ -34,11 +34,7 @@ impl Secrets for CliSecrets {
         match source {
             SecretSource::Plain(text) => Ok(SecretText::new(text.clone())),
             SecretSource::File(path) => file(path),
-            SecretSource::Variable(name) => {
-                let value =
-                    environment::named(name).ok_or_else(|| format!("the variable {name} is not set"))?;
-                first_line(value.as_encoded_bytes(), &format!("the variable {name}"))
-            }
+            SecretSource::Variable(name) => secrets::read_variable(name).map_err(told),
             SecretSource::Credential(name) => match &self.credentials {
                 Some(dir) => file(&dir.join(name)),
                 None => Err(format!("there is no credential {name}: CREDENTIALS_DIRECTORY is not set")),
@@ -59,15 +55,12 @@ fn secret_of(invocation: Invocation) -> Result<SecretText, String> {
         .run(Input::Nothing, None)
         .map_err(|error| format!("cannot run the command for a secret: {}", error.source))?;
     if finished.is_success() {
-        first_line(&finished.stdout, "the output of the command for a secret")
+        secrets::first_line(&finished.stdout[..], "the output of the command for a secret")
+            .map_err(|failure| failure.message().to_owned())
     } else {
         // Report only the exit status, because the output may contain the secret.
         Err(format!("the command for a secret {}", finished.ending))
     }
-}
-
-fn first_line(bytes: &[u8], what: &str) -> Result<SecretText, String> {
-    secrets::first_line(bytes, what).map_err(|failure| failure.message().to_owned())
 }
 
 /// A notifier with its configuration and files.

@@ -175,6 +175,18 @@ keys! {
 /// A job with its name.
 pub type Job<'a> = (&'a str, &'a JobSettings);
 
+impl JobSettings {
+    pub fn calendar(&self) -> Option<Calendar> {
+        // The schedule was validated when the configuration was read.
+        Calendar::parse(self.schedule.as_ref()?).ok()
+    }
+
+    /// The age at which the job's backup is overdue: its `rpo`, or else what its schedule implies.
+    pub fn overdue_after(&self) -> Option<Duration> {
+        self.objectives.rpo.or_else(|| Some(Duration::from_secs(self.calendar()?.overdue_hours() * 3600)))
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use std::path::Path;

@@ -9,7 +9,7 @@ use crate::base::time::Timestamp;
 use crate::drill::prepare::{FILES, name_of, note_incomplete, of_nothing};
 use crate::drill::record::{Rehearsal, Tested, Verdict};
 use crate::repo::attachment::{Attachment, KIND_DATABASE};
-use crate::repo::choose::{Shelf, series};
+use crate::repo::choose::{SnapshotList, series};
 use crate::repo::snapshot::Snapshot;
 use crate::text::format;
 
@@ -24,16 +24,16 @@ pub struct Job<'a> {
     /// All earlier snapshots, newest first.
     pub older: Vec<&'a Snapshot>,
     /// Sources and dumps that no snapshot has, with the reason.
-    lost: Vec<Lacking>,
+    lost: Vec<MissingSource>,
     /// Dumps that are skipped because they would overwrite another dump's databases.
-    clashes: Vec<Lacking>,
+    clashes: Vec<MissingSource>,
 }
 
 /// The path of a source or the name of a dump, and why the newest snapshot does not have it.
-type Lacking = (String, String);
+type MissingSource = (String, String);
 
 /// All jobs of all hosts.
-pub fn jobs(shelf: &Shelf, now: Timestamp) -> Vec<Job<'_>> {
+pub fn jobs(shelf: &SnapshotList, now: Timestamp) -> Vec<Job<'_>> {
     shelf.newest_of_each(now).into_iter().map(|newest| Job::of(newest, shelf)).collect()
 }
 
@@ -75,10 +75,10 @@ fn places(dump: &Attachment) -> Vec<Vec<String>> {
 }
 
 impl<'a> Job<'a> {
-    fn of(newest: &'a Snapshot, shelf: &'a Shelf) -> Self {
+    fn of(newest: &'a Snapshot, shelf: &'a SnapshotList) -> Self {
         let sources = newest.missing.iter().map(|path| (path.clone(), "it was not there".to_owned()));
         let dumps = newest.attachments.iter().filter_map(|one| Some((one.name.clone(), one.fault.clone()?)));
-        let mut lost: Vec<Lacking> = sources.chain(dumps).collect();
+        let mut lost: Vec<MissingSource> = sources.chain(dumps).collect();
         let mut own = newest.clone();
         own.attachments.retain(|one| one.fault.is_none());
         let mut parts = vec![own];

@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crossbeam_channel::{Receiver, Sender};
 
 use crate::backup::assemble::files::Files;
-use crate::backup::assemble::looks::Looks;
+use crate::backup::assemble::looks::Rescans;
 use crate::backup::catalogue::{Catalogue, CatalogueWriter, EntryRecord, StatKey};
 use crate::backup::entries::EntryMaker;
 use crate::backup::error::BackupError;
@@ -76,7 +76,7 @@ pub fn assemble<'c>(
         nodes: BTreeMap::new(),
         next_node: 0,
         files: Files::default(),
-        looks: Looks::default(),
+        looks: Rescans::default(),
         lost: Vec::new(),
         root: None,
         has_attached: attached.is_some(),
@@ -94,7 +94,7 @@ struct Assembler<'a, 'e, 'c> {
     nodes: BTreeMap<u64, Node<'c>>,
     next_node: u64,
     files: Files<'c>,
-    looks: Looks,
+    looks: Rescans,
     /// Sources that cannot be read.
     lost: Vec<(Vec<u8>, SysError)>,
     root: Option<ChunkList>,

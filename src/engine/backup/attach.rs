@@ -62,7 +62,7 @@ pub fn store(
     let mut records = Vec::new();
     for contributor in contributors {
         let mut attachment = contributor.attachment();
-        let mut tray = Tray {
+        let mut tray = AttachmentDir {
             feeder,
             notes,
             interrupt,
@@ -110,7 +110,7 @@ fn finish(feeder: &mut Feeder<'_, '_>, name: &str, path: &str, folder: Folder) -
 }
 
 /// The directory below `/.lifeboat` that belongs to one contributor.
-struct Tray<'t, 'f, 'w> {
+struct AttachmentDir<'t, 'f, 'w> {
     feeder: &'t mut Feeder<'f, 'w>,
     notes: &'t Notes<'t>,
     interrupt: &'t Interrupt,
@@ -121,7 +121,7 @@ struct Tray<'t, 'f, 'w> {
     fatal: Option<BackupError>,
 }
 
-impl Sink for Tray<'_, '_, '_> {
+impl Sink for AttachmentDir<'_, '_, '_> {
     fn put(&mut self, file: AttachedFile, content: &mut dyn Read) -> io::Result<u64> {
         if self.fatal.is_some() {
             return Err(io::Error::other("the backup has ended"));

@@ -9,13 +9,13 @@ use std::thread;
 
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 
+use crate::backup::Context;
 use crate::backup::catalogue::StatKey;
 use crate::backup::entries::EntryMaker;
 use crate::backup::error::BackupError;
 use crate::backup::notes::Notes;
 use crate::backup::pieces::Pieces;
 use crate::backup::read::FileRead;
-use crate::backup::run::Context;
 use crate::backup::storer::Storer;
 use crate::backup::trees::{EntrySlot, EntryState, TreeJob};
 use crate::backup::worker::{Done, Job, work};

@@ -9,14 +9,14 @@ use std::sync::Arc;
 
 use crate::backup::folder::{Folder, reopen};
 use crate::backup::roots::RootNode;
-use crate::backup::walk::{Request, Ticket, Walk, What};
+use crate::backup::walk::{DirKind, Request, Ticket, Walk};
 use crate::base::limits;
 use crate::base::time::{Clock as _, Timestamp};
 use crate::filter::{DirFilter, Reason};
 use crate::repo::attachment::DIRECTORY;
 use crate::repo::tree::LeftOut;
 use crate::sys::clock::SystemClock;
-use crate::sys::dir::{DirHandle, Listed, Listing, Unseen, scan};
+use crate::sys::dir::{DirHandle, Listed, Listing, StatFailure, scan};
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::meta::{flags, xattrs};
 use crate::sys::mounts::Mounts;
@@ -167,17 +167,17 @@ impl Walk<'_> {
     pub(super) fn list(&self, request: Request) -> SysResult<Scanned> {
         let Request { what, path } = request;
         match what {
-            What::Inside { parent, name, filter, named } => {
+            DirKind::Inside { parent, name, filter, named } => {
                 let parent = parent.open()?;
                 let dir = patiently(|| parent.open_child(&name))?;
                 self.list_inside(dir, &path, &filter, named)
             }
-            What::Root(node) if node.is_source => {
+            DirKind::Root(node) if node.is_source => {
                 let dir = patiently(|| self.open_path(&path, DirHandle::open_root))?;
                 let filter = Arc::new(self.filter().root(&path, &dir.stat()?));
                 self.list_inside(dir, &path, &filter, node.children)
             }
-            What::Root(node) => self.list_between(&path, node.children),
+            DirKind::Root(node) => self.list_between(&path, node.children),
         }
     }
 
@@ -226,7 +226,7 @@ impl Walk<'_> {
                 (FileKind::Dir, None) => {
                     let (parent, name) = (Arc::clone(&scanned.dir), listed.name.clone());
                     let (filter, named) = (Arc::clone(&inside), named.children);
-                    Next::Enter(Ticket::new(What::Inside { parent, name, filter, named }, below))
+                    Next::Enter(Ticket::new(DirKind::Inside { parent, name, filter, named }, below))
                 }
                 _ => Next::Take,
             };
@@ -277,9 +277,9 @@ impl Walk<'_> {
         found: &mut Vec<Found>,
         path: &[u8],
         filter: &DirFilter,
-        unseen: Unseen,
+        unseen: StatFailure,
     ) {
-        let Unseen { name, kind, ino, error } = unseen;
+        let StatFailure { name, kind, ino, error } = unseen;
         let below = join(path, &name);
         if error.kind() == io::ErrorKind::NotFound {
             return scanned.vanished.push((name, ino));
@@ -306,7 +306,7 @@ impl Walk<'_> {
     fn root(&self, path: Vec<u8>, listed: Listed, node: RootNode) -> Found {
         let is_source = node.is_source;
         let next = match listed.stat.kind {
-            FileKind::Dir => Next::Enter(Ticket::new(What::Root(node), path)),
+            FileKind::Dir => Next::Enter(Ticket::new(DirKind::Root(node), path)),
             _ => Next::Take,
         };
         Found { listed, next, is_source }

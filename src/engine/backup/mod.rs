@@ -38,3 +38,13 @@ pub mod stream;
 pub mod trees;
 pub mod walk;
 pub mod worker;
+
+use crate::base::monitor::{Interrupt, Monitor};
+use crate::base::time::Clock;
+
+/// The caller's monitor, interrupt and clock.
+pub struct Context<'a> {
+    pub monitor: &'a dyn Monitor,
+    pub interrupt: &'a Interrupt,
+    pub clock: &'a dyn Clock,
+}

@@ -102,11 +102,11 @@ pub fn read_file(
     let beyond = if is_whole && !has_grown && !has_changed {
         read_beyond(&mut file, &mut count).map_err(failed)?
     } else {
-        Beyond::End(0)
+        Overrun::End(0)
     };
     let (more, mut fault) = match beyond {
-        Beyond::End(more) => (more, None),
-        Beyond::Endless(more) => (more, Some(format!("it has no end; its first {more} bytes are kept"))),
+        Overrun::End(more) => (more, None),
+        Overrun::Endless(more) => (more, Some(format!("it has no end; its first {more} bytes are kept"))),
     };
     let size = stat.size + more;
     if (has_grown || is_mapped) && is_whole && !has_changed && fault.is_none() {
@@ -206,19 +206,19 @@ fn read_content(
 }
 
 /// Bytes found after the reported end of a file.
-enum Beyond {
+enum Overrun {
     /// The file ended after this many extra bytes.
     End(u64),
     /// The file had still not ended after this many extra bytes.
     Endless(u64),
 }
 
-fn read_beyond(file: &mut File, take: &mut dyn FnMut(&[u8]) -> bool) -> io::Result<Beyond> {
+fn read_beyond(file: &mut File, take: &mut dyn FnMut(&[u8]) -> bool) -> io::Result<Overrun> {
     // Nearly always, this single call finds nothing more.
     let mut first = [0; 4096];
     let got = read_some(file, &mut first)?;
     if got == 0 || !take(&first[..got]) {
-        return Ok(Beyond::End(got as u64));
+        return Ok(Overrun::End(got as u64));
     }
     let mut more = got as u64;
     let mut buffer = vec![0; BUFFER_BYTES];
@@ -226,10 +226,10 @@ fn read_beyond(file: &mut File, take: &mut dyn FnMut(&[u8]) -> bool) -> io::Resu
         let got = read_some(file, &mut buffer)?;
         more += got as u64;
         if got == 0 || !take(&buffer[..got]) {
-            return Ok(Beyond::End(more));
+            return Ok(Overrun::End(more));
         }
     }
-    Ok(Beyond::Endless(more))
+    Ok(Overrun::Endless(more))
 }
 
 fn read_some(file: &mut File, buffer: &mut [u8]) -> io::Result<usize> {

@@ -14,6 +14,7 @@ use std::time::Duration;
 
 use crossbeam_channel::{bounded, unbounded};
 
+use crate::backup::Context;
 use crate::backup::assemble::{self, assemble};
 use crate::backup::attach::{self, Attached};
 use crate::backup::catalogue::{Catalogue, CatalogueWriter, Description};
@@ -31,8 +32,8 @@ use crate::backup::stream;
 use crate::backup::walk::Walk;
 use crate::backup::worker::{read_large, work};
 use crate::base::ids::PackName;
-use crate::base::monitor::{Event, Interrupt, Local, Monitor};
-use crate::base::time::{Clock, Timestamp};
+use crate::base::monitor::{Event, Local};
+use crate::base::time::Timestamp;
 use crate::index::segment::segment_name;
 use crate::repo::chain::{Chain, ChainError};
 use crate::repo::clock;
@@ -45,13 +46,6 @@ use crate::sys::error::show_path;
 use crate::sys::meta::owners::Owners;
 use crate::sys::process;
 use crate::text::format;
-
-/// The caller's monitor, interrupt and clock.
-pub struct Context<'a> {
-    pub monitor: &'a dyn Monitor,
-    pub interrupt: &'a Interrupt,
-    pub clock: &'a dyn Clock,
-}
 
 /// Backs up into `repository`; returns the report once the snapshot is committed.
 pub fn backup(

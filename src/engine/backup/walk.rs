@@ -44,12 +44,12 @@ enum State {
 
 /// The directory that a ticket stands for.
 pub(super) struct Request {
-    pub what: What,
+    pub what: DirKind,
     pub path: Vec<u8>,
 }
 
 /// Kinds of directory in the walk.
-pub(super) enum What {
+pub(super) enum DirKind {
     /// A directory inside a source; `named` holds any nested sources.
     Inside { parent: Arc<Folder>, name: Vec<u8>, filter: Arc<DirFilter>, named: BTreeMap<Vec<u8>, RootNode> },
     /// A source that is a directory, or a directory on the way to sources.
@@ -126,7 +126,7 @@ impl<'a> Walk<'a> {
 
     /// The ticket of `/`, with the sources below it.
     pub fn start(&self, root: RootNode) -> Arc<Ticket> {
-        Ticket::new(What::Root(root), b"/".to_vec())
+        Ticket::new(DirKind::Root(root), b"/".to_vec())
     }
 
     /// Lists directories ahead until the walk is stopped; run by each helper thread.
@@ -203,7 +203,7 @@ fn taken_error() -> SysError {
 }
 
 impl Ticket {
-    pub(super) fn new(what: What, path: Vec<u8>) -> Arc<Self> {
+    pub(super) fn new(what: DirKind, path: Vec<u8>) -> Arc<Self> {
         let request = Box::new(Request { what, path });
         Arc::new(Self { state: Mutex::new(State::Waiting(request)), changed: Condvar::new() })
     }

@@ -87,3 +87,6 @@ pub const SYSTEM_KEPT_MAX_BYTES: usize = 256 << 20;
 /// plus 128 MiB of key slots.
 pub const LUKS_HEADER_MAX_BYTES: usize = 136 << 20;
 pub const SYSTEM_WARNINGS_MAX: usize = 100;
+
+/// Highest base-2 logarithm of scrypt's N that is accepted (4 GiB, as in stock age): headers are untrusted.
+pub const WORK_FACTOR_MAX: u8 = 22;

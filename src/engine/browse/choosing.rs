@@ -11,7 +11,7 @@ use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::walk::look_up;
 use crate::repo::choose::name::{Base, Filter, SnapshotName};
-use crate::repo::choose::{self, Chosen, Shelf, Unreadable};
+use crate::repo::choose::{self, Chosen, SnapshotList, Unreadable};
 use crate::repo::snapshot::{Snapshot, SnapshotError};
 use crate::repo::tree::EntryKind;
 
@@ -27,7 +27,7 @@ pub fn choose(
     if matches!(name.base, Base::Id(_)) {
         return Ok(choose::choose(client, keyring, name, filter, now)?);
     }
-    let mut shelf = Shelf::read(client, keyring)?;
+    let mut shelf = SnapshotList::read(client, keyring)?;
     loop {
         let chosen = shelf.choose(name, filter, now)?;
         let (id, host) = (chosen.snapshot.id, chosen.snapshot.host.clone());
@@ -48,7 +48,7 @@ pub fn choose(
 /// with the reasons.
 pub fn leave_unreadable(
     reading: &Reading<'_>,
-    shelf: &mut Shelf,
+    shelf: &mut SnapshotList,
     now: Timestamp,
 ) -> Result<Vec<(Snapshot, String)>, BrowseError> {
     let (mut readable, mut lost) = (HashSet::new(), Vec::new());

@@ -14,7 +14,7 @@ use serde::Serialize;
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::browse::error::BrowseError;
-use crate::browse::near::Near;
+use crate::browse::near::SimilarPaths;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::row::Row;
@@ -124,7 +124,7 @@ pub fn find(
         barren: HashSet::new(),
         path_depends: !matcher.paths.is_empty(),
         open: Vec::new(),
-        near: Near::new(&options.patterns),
+        near: SimilarPaths::new(&options.patterns),
         report: FindReport {
             schema: FIND_SCHEMA,
             snapshots: 0,
@@ -169,7 +169,7 @@ struct Search<'a> {
     path_depends: bool,
     /// For each open directory, the match count when it was entered.
     open: Vec<u64>,
-    near: Near,
+    near: SimilarPaths,
     report: FindReport,
 }
 

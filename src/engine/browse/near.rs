@@ -8,12 +8,12 @@ const OFFERED_MAX: usize = 3;
 
 /// Collects paths whose names resemble a search pattern.
 #[derive(Debug, Default)]
-pub struct Near {
+pub struct SimilarPaths {
     typed: Vec<String>,
     found: Vec<(f64, String)>,
 }
 
-impl Near {
+impl SimilarPaths {
     /// Uses only the patterns without wildcards, and only the last component of each.
     pub fn new(patterns: &[String]) -> Self {
         let literal = patterns.iter().filter(|pattern| !pattern.contains(['*', '?', '[', '{']));
@@ -50,12 +50,12 @@ impl Near {
 
 #[cfg(test)]
 mod tests {
-    use super::Near;
+    use super::SimilarPaths;
 
     #[test]
     fn slips_of_the_finger_case_and_blanks_are_seen_through() {
         let near = |pattern: &str| {
-            let mut near = Near::new(&[pattern.to_owned()]);
+            let mut near = SimilarPaths::new(&[pattern.to_owned()]);
             for name in ["etc", "home", "Documents", "nginx.conf", "nginx.conf.old", "Documents"] {
                 near.see(format!("/{name}").as_bytes(), name.as_bytes());
             }

@@ -74,7 +74,7 @@ pub struct Compressor {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-enum Way {
+enum Strategy {
     /// Use the requested level. Holds the estimated entropy-coded size, if known.
     Level(Option<f64>),
     /// Use [`NO_MATCHES_LEVEL`].
@@ -113,29 +113,29 @@ impl Compressor {
         out.resize(start + bound, 0);
         let way = self.way(block)?;
         let context = match way {
-            Way::Level(_) => &mut self.context,
-            Way::NoMatches => &mut self.no_matches,
-            Way::Store => &mut self.probe,
+            Strategy::Level(_) => &mut self.context,
+            Strategy::NoMatches => &mut self.no_matches,
+            Strategy::Store => &mut self.probe,
         };
         let written =
             context.compress_to_buffer(block, &mut out[start..]).map_err(CompressError::Compress)?;
         match way {
-            Way::Level(Some(entropy)) => {
+            Strategy::Level(Some(entropy)) => {
                 // The estimate is meaningless at very low entropy, as with long runs of a few byte values.
                 let tells = entropy * 16.0 >= block.len() as f64;
                 self.in_vain = tells && written as f64 * 100.0 >= entropy * NO_MATCHES_PERCENT;
                 self.run = 0;
             }
-            Way::NoMatches => self.run += 1,
+            Strategy::NoMatches => self.run += 1,
             _ => {}
         }
         out.truncate(start + written);
         Ok(written)
     }
 
-    fn way(&mut self, block: &[u8]) -> Result<Way, CompressError> {
+    fn way(&mut self, block: &[u8]) -> Result<Strategy, CompressError> {
         if block.len() < 2 * SAMPLES * SAMPLE_BYTES {
-            return Ok(Way::Level(None));
+            return Ok(Strategy::Level(None));
         }
         let stride = (block.len() - SAMPLE_BYTES) / (SAMPLES - 1);
         self.sample.clear();
@@ -148,17 +148,17 @@ impl Compressor {
             // Evenly distributed bytes may still repeat, so compress the samples to find out.
             let written = compressed_len(&mut self.context, &self.sample, &mut self.scratch)?;
             let is_incompressible = written * 256 >= self.sample.len() * INCOMPRESSIBLE_SHARE;
-            return Ok(if is_incompressible { Way::Store } else { Way::Level(None) });
+            return Ok(if is_incompressible { Strategy::Store } else { Strategy::Level(None) });
         }
         if self.gives_up && self.in_vain && self.run < NO_MATCHES_RUN {
             let searched = compressed_len(&mut self.context, &self.sample, &mut self.scratch)?;
             let coded = compressed_len(&mut self.no_matches, &self.sample, &mut self.scratch)?;
             if coded <= searched {
-                return Ok(Way::NoMatches);
+                return Ok(Strategy::NoMatches);
             }
         }
         let share = block.len() as f64 / self.sample.len() as f64;
-        Ok(Way::Level(Some(entropy_bytes(&counts, self.sample.len()) * share)))
+        Ok(Strategy::Level(Some(entropy_bytes(&counts, self.sample.len()) * share)))
     }
 }
 
@@ -308,12 +308,12 @@ mod tests {
     fn noise_is_stored_and_hidden_repetition_is_not() {
         let mut compressor = Compressor::new(3).unwrap();
         let block = noise(1 << 20);
-        assert_eq!(compressor.way(&block).unwrap(), Way::Store);
+        assert_eq!(compressor.way(&block).unwrap(), Strategy::Store);
         let mut frame = Vec::new();
         let written = compressor.compress(&block, &mut frame).unwrap();
         assert!(written < block.len() + 256);
         for block in [b"some text ".repeat(100_000), noise(512).repeat(2048)] {
-            assert!(matches!(compressor.way(&block).unwrap(), Way::Level(_)));
+            assert!(matches!(compressor.way(&block).unwrap(), Strategy::Level(_)));
         }
     }
 
@@ -328,7 +328,7 @@ mod tests {
             let back = Decompressor::new().unwrap().decompress(&frame, digits.len()).unwrap();
             assert_eq!(back, digits);
         }
-        assert_eq!(compressor.way(&digits).unwrap(), Way::NoMatches);
+        assert_eq!(compressor.way(&digits).unwrap(), Strategy::NoMatches);
         assert!(lengths[1] < lengths[0] && lengths[2] == lengths[1], "{lengths:?}");
         // What comes after it is no longer for that.
         let words: Vec<String> = noise(6000).chunks(6).map(crate::base::hex::encode).collect();
@@ -356,7 +356,7 @@ mod tests {
         assert!(lengths.all(|len| len == alone), "and stays found");
         let mut most = Compressor::new(9).unwrap();
         for _ in 0..3 {
-            assert!(matches!(most.way(&digits(1 << 19)).unwrap(), Way::Level(_)));
+            assert!(matches!(most.way(&digits(1 << 19)).unwrap(), Strategy::Level(_)));
             most.compress(&digits(1 << 19), &mut Vec::new()).unwrap();
         }
         let mut zeros = Compressor::new(3).unwrap();

@@ -125,7 +125,7 @@ pub(crate) fn from_decrypt(error: age::DecryptError) -> CryptoError {
         }
         // Avoid this error's `Display`: a hostile object can make its 2^(required - target) overflow.
         age::DecryptError::ExcessiveWork { required, .. } => {
-            CryptoError::WorkFactor { work_factor: required, max: crate::crypto::recipients::WORK_FACTOR_MAX }
+            CryptoError::WorkFactor { work_factor: required, max: crate::base::limits::WORK_FACTOR_MAX }
         }
         age::DecryptError::KeyDecryptionFailed => {
             CryptoError::Locked { name: "the key".into(), reason: "the passphrase is wrong" }

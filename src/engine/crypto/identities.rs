@@ -11,12 +11,12 @@ use age::armor::ArmoredReader;
 use zeroize::Zeroizing;
 
 use crate::base::limits;
+use crate::base::limits::WORK_FACTOR_MAX;
 use crate::base::secret::SecretText;
 use crate::crypto::error::{CryptoError, from_decrypt};
 use crate::crypto::header;
 use crate::crypto::payload::Layout;
-use crate::crypto::prompts::{Asking, Prompts, secret_string};
-use crate::crypto::recipients::WORK_FACTOR_MAX;
+use crate::crypto::prompts::{PromptAdapter, Prompts, secret_string};
 use crate::crypto::ssh::SshIdentity;
 use crate::crypto::x25519::Identity;
 
@@ -180,7 +180,7 @@ impl Member {
                 let plugin = age::plugin::IdentityPluginV1::new(
                     identity.plugin(),
                     std::slice::from_ref(identity),
-                    Asking(Arc::clone(prompts)),
+                    PromptAdapter(Arc::clone(prompts)),
                 )
                 .map_err(|source| from_decrypt(age::DecryptError::PluginResolve(source)))?;
                 open_with(&plugin, sealed)

@@ -20,9 +20,9 @@ pub trait Prompts: Send + Sync {
 
 /// Adapts our prompts to age's interface.
 #[derive(Clone)]
-pub(crate) struct Asking(pub(crate) Arc<dyn Prompts>);
+pub(crate) struct PromptAdapter(pub(crate) Arc<dyn Prompts>);
 
-impl age::Callbacks for Asking {
+impl age::Callbacks for PromptAdapter {
     fn display_message(&self, message: &str) {
         self.0.message(message);
     }

@@ -5,19 +5,18 @@ use std::sync::Arc;
 
 use age::ssh::ParseRecipientKeyError;
 
+use crate::base::limits::WORK_FACTOR_MAX;
 use crate::base::secret::SecretText;
 use crate::crypto::error::{CryptoError, from_encrypt};
 use crate::crypto::header;
 use crate::crypto::payload::Layout;
-use crate::crypto::prompts::{Asking, Prompts, secret_string};
+use crate::crypto::prompts::{PromptAdapter, Prompts, secret_string};
 use crate::crypto::x25519::Recipient;
 
 /// Base-2 logarithm of scrypt's N for new passphrase slots: about a quarter of a second and 64 MiB, as in
 /// comparable programs. The strength must come from the passphrase; slots with any accepted factor can be
 /// opened.
 pub const WORK_FACTOR_DEFAULT: u8 = 16;
-/// The maximum work factor (4 GiB, as in stock age). A limit is needed because headers are untrusted.
-pub const WORK_FACTOR_MAX: u8 = 22;
 
 /// A key slot's single recipient.
 #[derive(Clone)]
@@ -90,7 +89,7 @@ impl SlotRecipient {
                     recipient.plugin(),
                     std::slice::from_ref(recipient),
                     &[],
-                    Asking(Arc::clone(prompts)),
+                    PromptAdapter(Arc::clone(prompts)),
                 )
                 .map_err(|source| from_encrypt(age::EncryptError::PluginResolve(source)))?;
                 seal_to(&plugin, plaintext)

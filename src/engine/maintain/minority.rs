@@ -14,7 +14,7 @@ use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::lost;
 use crate::maintain::collect::mark::{Choice, mark};
 use crate::pack::reader::{pack_key, pack_name};
-use crate::repo::forget::{self, Deed};
+use crate::repo::forget::{self, DecisionKind};
 use crate::repo::open::{Repository, Survey};
 use crate::repo::session::SESSIONS_PREFIX;
 use crate::repo::snapshot::{self, Snapshot, snapshot_key};
@@ -23,12 +23,12 @@ use crate::repo::{epoch_store, spare};
 
 /// Object keys by verdict. An object that cannot be classified is in neither set.
 #[derive(Clone, Debug, Default)]
-pub struct Ruling {
+pub struct Classification {
     pub needed: BTreeSet<String>,
     pub garbage: BTreeSet<String>,
 }
 
-impl Ruling {
+impl Classification {
     fn add(&mut self, key: String, is_needed: bool) {
         if is_needed { &mut self.needed } else { &mut self.garbage }.insert(key);
     }
@@ -44,12 +44,12 @@ pub fn judge(
     repository: &Repository,
     keys: &BTreeSet<String>,
     interrupt: &Interrupt,
-) -> Result<Ruling, CollectError> {
+) -> Result<Classification, CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let visibility = Visibility::read(client, keyring)?;
     let listed =
         snapshot::list_all(client, keyring).map_err(|error| CollectError::Snapshots(error.into()))?;
-    let (mut ruling, mut valid, mut shown) = (Ruling::default(), HashSet::new(), Vec::new());
+    let (mut ruling, mut valid, mut shown) = (Classification::default(), HashSet::new(), Vec::new());
     let mut knows_all = lost::refuse(repository, &listed, &visibility).is_ok() && !listed.is_empty();
     for entry in listed {
         let is_valid = match &entry.snapshot {
@@ -71,7 +71,7 @@ pub fn judge(
     };
     ruling.garbage.extend(keys.iter().filter(is_spent).cloned());
     // A `forget` that reached too few replicas has failed, and must not be completed here.
-    for decision in visibility.decisions.all.iter().filter(|one| one.deed != Deed::Forget) {
+    for decision in visibility.decisions.all.iter().filter(|one| one.deed != DecisionKind::Forget) {
         let name = format!("{}{}", forget::PREFIX, decision.name);
         ruling.needed.extend(keys.iter().filter(|key| key.starts_with(&name) && !is_spent(key)).cloned());
     }
@@ -96,7 +96,7 @@ pub fn judge(
             rule(segment_key(&name), !index.described_in(&[name].into()).is_disjoint(&needed));
         }
     }
-    Ok(Ruling { needed: &ruling.needed & keys, garbage: &ruling.garbage & keys })
+    Ok(Classification { needed: &ruling.needed & keys, garbage: &ruling.garbage & keys })
 }
 
 /// The packs that `snapshots` need, with as few of `avoided` as possible; `None` if a snapshot is damaged.

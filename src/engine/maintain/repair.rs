@@ -21,7 +21,7 @@ use crate::pack::reader::pack_key;
 use crate::repo::config::{CONFIG_KEY, generations};
 use crate::repo::copies::compare_spare;
 use crate::repo::damage::BadPack;
-use crate::repo::forget::{Decisions, Deed, decide};
+use crate::repo::forget::{DecisionKind, Decisions, decide};
 use crate::repo::leftovers::leftovers;
 use crate::repo::open::{Repository, Survey, gone_packs};
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
@@ -113,7 +113,7 @@ fn drop_decision(repository: &Repository, key: &Key, now: Timestamp) -> Result<u
     let decisions = Decisions::read(client, keyring)?;
     let forgotten = decisions.forgotten();
     if !forgotten.is_empty() {
-        decide(client, keyring, decisions.undo(Deed::Forget, &forgotten), now)?;
+        decide(client, keyring, decisions.undo(DecisionKind::Forget, &forgotten), now)?;
     }
     spare::delete(client, key)?;
     Ok(forgotten.len() as u64)

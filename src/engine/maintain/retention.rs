@@ -3,7 +3,8 @@
 //! The newest snapshot of each period is kept. A count (`7`) includes only periods that have a snapshot; an
 //! interval (`14d`) ends now. If a job has stopped, an interval alone would eventually forget everything, so
 //! the newest three snapshots always stay. One run forgets only a limited share of the snapshots, newest
-//! first, so that flooding a repository with new snapshots cannot push out the good old ones.
+//! first, so that flooding a repository with new snapshots cannot push out the good old ones. Those that the
+//! limit has held back for a month go first, or a steady stream of backups would keep them forever.
 //!
 //! Two kinds of snapshot are kept but otherwise ignored, so that they cannot displace good ones: those that a
 //! wrong clock has dated in the future, and those that a running garbage collection may yet invalidate.
@@ -29,6 +30,8 @@ const PROTECTED: &str = "protected";
 pub const FORGET_MIN: usize = 10;
 /// Default limit on the percentage of snapshots forgotten in one run.
 pub const FORGET_SHARE_PERCENT: f64 = 25.0;
+/// How long the limit holds a snapshot back before it goes ahead of newer ones.
+const HELD_BACK_SECONDS: i64 = 30 * 86_400;
 
 /// The periods that a rule can use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -143,28 +146,12 @@ pub fn judge(
     protected: &HashSet<SnapshotId>,
     now: Timestamp,
 ) -> Vec<Verdict> {
-    let stands = |at: &usize| !snapshots[*at].is_undecided && snapshots[*at].time <= now;
-    let standing: Vec<usize> = (0..snapshots.len()).filter(stands).collect();
-    let places = places(snapshots, &standing);
-    let mut judging = Judging {
-        policy,
-        snapshots,
-        order: newest_first(&places, standing),
-        places,
-        now,
-        zone: policy.zone.unwrap_or_default(),
-        reasons: vec![Vec::new(); snapshots.len()],
-        stands_for: vec![None; snapshots.len()],
-    };
-    judging.by_snapshot(protected);
-    for (period, keep) in &policy.periods {
-        judging.by_period(*period, *keep);
-    }
-    judging.caution();
+    let mut judging = Evaluation::by_rules(policy, snapshots, protected, now);
+    judging.limit(protected);
     judging.verdicts()
 }
 
-struct Judging<'a> {
+struct Evaluation<'a> {
     policy: &'a Policy,
     snapshots: &'a [Candidate],
     /// Snapshot indices, newest first, excluding future-dated and undecided snapshots.
@@ -178,7 +165,35 @@ struct Judging<'a> {
     stands_for: Vec<Option<(Period, usize)>>,
 }
 
-impl Judging<'_> {
+impl<'a> Evaluation<'a> {
+    /// Applies every rule except the limit on one run.
+    fn by_rules(
+        policy: &'a Policy,
+        snapshots: &'a [Candidate],
+        protected: &HashSet<SnapshotId>,
+        now: Timestamp,
+    ) -> Self {
+        let stands = |at: &usize| !snapshots[*at].is_undecided && snapshots[*at].time <= now;
+        let standing: Vec<usize> = (0..snapshots.len()).filter(stands).collect();
+        let places = places(snapshots, &standing);
+        let mut judging = Evaluation {
+            policy,
+            snapshots,
+            order: newest_first(&places, standing),
+            places,
+            now,
+            zone: policy.zone.unwrap_or_default(),
+            reasons: vec![Vec::new(); snapshots.len()],
+            stands_for: vec![None; snapshots.len()],
+        };
+        judging.by_snapshot(protected);
+        for (period, keep) in &policy.periods {
+            judging.by_period(*period, *keep);
+        }
+        judging.caution();
+        judging
+    }
+
     fn newest_first(&self) -> impl Iterator<Item = usize> + use<> {
         self.order.clone().into_iter()
     }
@@ -259,10 +274,26 @@ impl Judging<'_> {
         if let Some(at) = whole.filter(|at| self.reasons[*at].is_empty()) {
             self.reasons[at].push("the newest complete one".into());
         }
+    }
+
+    /// Keeps the snapshots beyond the number that one run may forget.
+    fn limit(&mut self, protected: &HashSet<SnapshotId>) {
         let share = self.policy.max_forget_percent.unwrap_or(FORGET_SHARE_PERCENT) / 100.0;
         let allowed = ((self.snapshots.len() as f64 * share).ceil() as usize).max(FORGET_MIN);
-        let surplus = self.newest_first().filter(|at| self.reasons[*at].is_empty()).skip(allowed);
-        for at in surplus.collect::<Vec<_>>() {
+        let mut surplus: Vec<usize> = self.newest_first().filter(|at| self.reasons[*at].is_empty()).collect();
+        if surplus.len() <= allowed {
+            return;
+        }
+        let then = Timestamp { seconds: self.now.seconds.saturating_sub(HELD_BACK_SECONDS), nanos: 0 };
+        // A snapshot that was backdated or made with a slow clock did not exist then.
+        let as_then = |(one, place): (&Candidate, &Place)| {
+            let finished = one.numbered.map_or(one.time, |numbered| numbered.finished);
+            Candidate { is_undecided: one.is_undecided || finished.max(place.made) > then, ..one.clone() }
+        };
+        let earlier: Vec<Candidate> = self.snapshots.iter().zip(&self.places).map(as_then).collect();
+        let reasons_then = Evaluation::by_rules(self.policy, &earlier, protected, then).reasons;
+        surplus.sort_by_key(|at| !reasons_then[*at].is_empty());
+        for at in surplus.into_iter().skip(allowed) {
             self.reasons[at].push(format!("stays for now: at most {allowed} are forgotten in one run"));
         }
     }
@@ -309,37 +340,40 @@ impl Judging<'_> {
     }
 }
 
-/// Predicts the times of a job's snapshots, oldest first, after `seconds` of backing up at the current rate
-/// and applying the policy daily. Returns nothing if there are fewer than two snapshots to derive the rate
-/// from.
-pub fn simulate(policy: &Policy, snapshots: &[Candidate], now: Timestamp, seconds: i64) -> Vec<Timestamp> {
+/// The typical time between two of `snapshots` in seconds, at least a minute; `None` for fewer than two.
+pub fn usual_gap(snapshots: &[Candidate]) -> Option<i64> {
     let mut gaps: Vec<i64> =
         snapshots.windows(2).map(|pair| pair[1].time.seconds - pair[0].time.seconds).collect();
     gaps.sort_unstable();
-    let Some(gap) = gaps.get(gaps.len() / 2).map(|gap| (*gap).max(60)) else { return Vec::new() };
+    gaps.get(gaps.len() / 2).map(|gap| (*gap).max(60))
+}
+
+/// Predicts the times of a job's snapshots, oldest first, right after the last of `forgets`. `backups` and
+/// `forgets` are the times of these commands in ascending order, in seconds since 1970.
+pub fn simulate(
+    policy: &Policy,
+    snapshots: &[Candidate],
+    protected: &HashSet<SnapshotId>,
+    backups: impl Iterator<Item = i64>,
+    forgets: impl Iterator<Item = i64>,
+) -> Vec<Timestamp> {
     let mut there = snapshots.to_vec();
     let bytes = snapshots.last().map_or(0, |newest| newest.bytes);
-    let (mut time, end) = (now.seconds, now.seconds.saturating_add(seconds));
-    let (mut number, mut judged) = (0u128, now.seconds);
-    while time <= end {
-        number += 1;
-        let time_of = Timestamp { seconds: time, nanos: 0 };
-        there.push(Candidate {
-            id: SnapshotId(number.to_le_bytes()),
-            time: time_of,
-            tags: Vec::new(),
-            bytes,
-            is_undecided: false,
-            is_whole: true,
-            numbered: None,
-        });
-        if time - judged >= 86_400 || time + gap > end {
-            judged = time;
-            let verdicts = judge(policy, &there, &HashSet::new(), time_of);
-            let mut verdicts = verdicts.iter();
-            there.retain(|_| verdicts.next().is_some_and(|verdict| !verdict.is_forgotten));
+    let mut backups = backups.zip(0u128..).peekable();
+    for now in forgets {
+        while let Some((seconds, number)) = backups.next_if(|(seconds, _)| *seconds <= now) {
+            there.push(Candidate {
+                id: SnapshotId(number.to_le_bytes()),
+                time: Timestamp { seconds, nanos: 0 },
+                tags: Vec::new(),
+                bytes,
+                is_undecided: false,
+                is_whole: true,
+                numbered: None,
+            });
         }
-        time += gap;
+        let mut verdicts = judge(policy, &there, protected, Timestamp { seconds: now, nanos: 0 }).into_iter();
+        there.retain(|_| verdicts.next().is_some_and(|verdict| !verdict.is_forgotten));
     }
     there.into_iter().map(|snapshot| snapshot.time).collect()
 }
@@ -348,7 +382,7 @@ pub fn simulate(policy: &Policy, snapshots: &[Candidate], now: Timestamp, second
 mod tests {
     use std::collections::HashSet;
 
-    use super::{Candidate, Interval, Keep, Period, Policy, judge, simulate};
+    use super::{Candidate, Interval, Keep, Numbered, Period, Policy, judge, simulate};
     use crate::base::ids::SnapshotId;
     use crate::base::time::Timestamp;
     use crate::text::zone::Zone;
@@ -497,13 +531,61 @@ mod tests {
     #[test]
     fn a_year_of_hourly_backups_comes_down_to_what_the_policy_says() {
         let hourly = every(3600, 10);
+        let hourly_end = hourly[9].time.seconds;
         let policy = Policy {
             max_forget_percent: None,
             ..policy(&[(Period::Day, "7"), (Period::Week, "5"), (Period::Month, "12")])
         };
-        let left = simulate(&policy, &hourly, hourly[9].time, 365 * DAY);
-        // What the limit holds back comes on top.
+        let after = |gap: i64| (1..=400 * DAY / gap).map(move |count| hourly_end + count * gap);
+        let left = simulate(&policy, &hourly, &HashSet::new(), after(3600), after(DAY));
+        // Snapshots that the limit holds back come on top, but only for about a month.
         assert!((20..120).contains(&left.len()), "{}", left.len());
-        assert!(simulate(&policy, &hourly[..1], hourly[0].time, DAY).is_empty());
+        let old = left.iter().filter(|time| time.seconds < hourly_end + 360 * DAY).count();
+        assert!((10..=12).contains(&old), "one for each month: {old}");
+    }
+
+    #[test]
+    fn a_backdated_flood_does_not_count_as_held_back() {
+        let mut snapshots = every(7 * DAY, 20);
+        let now = BEGIN + 140 * DAY;
+        let numbered =
+            |number, seconds| Some(Numbered { since: 0, number, finished: Timestamp { seconds, nanos: 0 } });
+        for (one, number) in snapshots.iter_mut().zip(0..) {
+            one.numbered = numbered(number, one.time.seconds);
+        }
+        for (mut one, number) in every(1, 200).into_iter().zip(20..) {
+            one.time.seconds = if number < 60 { now - 31 * DAY } else { now } - 500 + number as i64;
+            snapshots.push(Candidate { numbered: numbered(number, now), ..one });
+        }
+        let policy = Policy { last: Some(20), max_forget_percent: None, ..policy(&[]) };
+        let kept = kept(&policy, &snapshots, now);
+        assert!((0..16).all(|old| kept.contains(&old)), "{kept:?}");
+    }
+
+    #[test]
+    fn hours_quarters_and_intervals_keep_what_they_say() {
+        let half_hourly = every(1800, 10);
+        let now = half_hourly[9].time.seconds;
+        assert_eq!(kept(&policy(&[(Period::Hour, "3")]), &half_hourly, now), [5, 7, 9]);
+        let within = Policy { within: Interval::parse("2h").ok(), ..policy(&[]) };
+        assert_eq!(kept(&within, &half_hourly, now), [5, 6, 7, 8, 9]);
+        assert_eq!(kept(&within, &half_hourly, now + DAY), [7, 8, 9], "the newest three always stay");
+        // Days 80, 180 and 260 are the last ones in their quarters.
+        assert_eq!(
+            kept(&policy(&[(Period::Quarter, "9")]), &every(20 * DAY, 15), now + 999 * DAY),
+            [4, 9, 13, 14]
+        );
+    }
+
+    #[test]
+    fn periods_follow_the_time_zone_through_the_end_of_summer_time() {
+        // From 20:30 UTC on 24 October 2026. In Berlin, the 25th begins at 22:00 UTC and has 25 hours.
+        let mut hourly = every(3600, 30);
+        hourly.iter_mut().for_each(|one| one.time.seconds += 296 * DAY + 20 * 3600 + 1800);
+        let now = hourly[29].time.seconds;
+        let berlin = |period| Policy { zone: Zone::parse("Europe/Berlin"), ..policy(&[(period, "99")]) };
+        assert_eq!(kept(&policy(&[(Period::Day, "99")]), &hourly, now), [3, 27, 29]);
+        assert_eq!(kept(&berlin(Period::Day), &hourly, now), [1, 26, 29]);
+        assert_eq!(kept(&berlin(Period::Hour), &hourly, now).len(), 30, "the repeated hour counts twice");
     }
 }

@@ -25,7 +25,7 @@ use crate::remake::Context;
 use crate::remake::error::RemakeError;
 use crate::remake::rebuild::{Losses, Rebuild};
 use crate::remake::sink::with_sink;
-use crate::remake::source::{Reference, Walk};
+use crate::remake::source::{Reference, Reuse, Walk};
 use crate::remake::target::Target;
 use crate::repo::attachment::Attachment;
 use crate::repo::author::is_known;
@@ -40,7 +40,7 @@ use crate::repo::visible::Visibility;
 /// The result for one snapshot.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "lowercase", tag = "result")]
-pub enum Fate {
+pub enum CopyResult {
     /// Copied in this run.
     Copied {
         copy: SnapshotId,
@@ -96,7 +96,7 @@ pub struct Copier<'a> {
     outdone: Vec<SnapshotId>,
     /// Protected snapshots of both repositories.
     protected: HashMap<SnapshotId, Option<Timestamp>>,
-    shares_ids: bool,
+    reuse: Reuse<'static>,
 }
 
 impl<'a> Copier<'a> {
@@ -135,24 +135,25 @@ impl<'a> Copier<'a> {
             }
         }
         let shares_ids = source.config().public.commitment == target.config().public.commitment;
+        let reuse = if shares_ids { Reuse::Chunks } else { Reuse::Nothing };
         let mut protected = visibility.decisions.protected(context.clock.now());
         protected.extend(Decisions::read(source.client(), source.keyring())?.protected(context.clock.now()));
         let target = Target::new(target, context);
-        Ok(Self { reading, context, snapshots, target, copies, outdone, protected, shares_ids })
+        Ok(Self { reading, context, snapshots, target, copies, outdone, protected, reuse })
     }
 
     /// True if both repositories use the same chunk ids, so that no file needs rechunking.
     pub fn shares_chunks(&self) -> bool {
-        self.shares_ids
+        matches!(self.reuse, Reuse::Chunks)
     }
 
     /// Decides whether to copy `snapshot`; writes nothing.
-    pub fn plan(&self, snapshot: &Snapshot) -> Fate {
+    pub fn plan(&self, snapshot: &Snapshot) -> CopyResult {
         match self.copy_of(snapshot) {
-            None => Fate::Planned,
-            Some(copy) if copy.lacks(snapshot) => Fate::Planned,
-            Some(Copy { snapshot, is_forgotten: true }) => Fate::Forgotten { copy: snapshot.id },
-            Some(Copy { snapshot, .. }) => Fate::Present { copy: snapshot.id },
+            None => CopyResult::Planned,
+            Some(copy) if copy.lacks(snapshot) => CopyResult::Planned,
+            Some(Copy { snapshot, is_forgotten: true }) => CopyResult::Forgotten { copy: snapshot.id },
+            Some(Copy { snapshot, .. }) => CopyResult::Present { copy: snapshot.id },
         }
     }
 
@@ -187,21 +188,21 @@ impl<'a> Copier<'a> {
     }
 
     /// Copies `snapshot`, unless the target already has a complete copy.
-    pub fn copy(&mut self, snapshot: &Snapshot) -> Result<Fate, RemakeError> {
+    pub fn copy(&mut self, snapshot: &Snapshot) -> Result<CopyResult, RemakeError> {
         match self.plan(snapshot) {
-            Fate::Planned => {}
+            CopyResult::Planned => {}
             fate => return Ok(fate),
         }
         let source = self.reading.repository.repository();
         let origin = snapshot.original(source.id());
         let is_untrusted = !is_known(source.client(), source.keyring(), snapshot);
         let (reference, parent) = self.reference(snapshot).unzip();
-        let (reading, context, shares_ids) = (self.reading, self.context, self.shares_ids);
+        let (reading, context, reuse) = (self.reading, self.context, self.reuse);
         let mut lost = Losses::default();
         let before = self.copy_of(snapshot).map(|copy| (copy.snapshot.id, copy.snapshot.faults));
         let made = self.target.commit(&snapshot.host, |place| {
             let reference = reference.as_ref().filter(|_| place.is_whole);
-            let walk = Walk { reading, place, shares_ids };
+            let walk = Walk { reading, place, reuse };
             let (root, losses) = transfer(&walk, context, snapshot, reference)?;
             let faults = snapshot.faults + losses.count;
             lost = losses;
@@ -221,14 +222,14 @@ impl<'a> Copier<'a> {
         });
         let copy = match (made, before) {
             (Err(error), _) if error.is_of_one_snapshot() => {
-                return Ok(Fate::Unreadable { why: error.to_string() });
+                return Ok(CopyResult::Unreadable { why: error.to_string() });
             }
-            (Ok(None), Some((copy, _))) => return Ok(Fate::Incomplete { copy, lost }),
+            (Ok(None), Some((copy, _))) => return Ok(CopyResult::Incomplete { copy, lost }),
             // Without an earlier copy, there is always a new one to commit.
             (made, _) => made?.ok_or(RemakeError::Interrupted)?,
         };
         self.outdone.extend(before.map(|(copy, _)| copy));
-        let fate = Fate::Copied { copy: copy.id, stored_bytes: copy.statistics.stored_bytes, lost };
+        let fate = CopyResult::Copied { copy: copy.id, stored_bytes: copy.statistics.stored_bytes, lost };
         self.copies.insert(origin, Copy { snapshot: copy, is_forgotten: false });
         Ok(fate)
     }
@@ -253,9 +254,9 @@ impl<'a> Copier<'a> {
         if self.copy_of(snapshot).is_none_or(|copy| copy.snapshot.replaces.is_some()) {
             return Ok(());
         }
-        let (reading, context, shares_ids) = (self.reading, self.context, self.shares_ids);
+        let (reading, context, reuse) = (self.reading, self.context, self.reuse);
         let stored = self.target.commit(&snapshot.host, |place| {
-            transfer(&Walk { reading, place, shares_ids }, context, snapshot, None).map(|_| None)
+            transfer(&Walk { reading, place, reuse }, context, snapshot, None).map(|_| None)
         });
         stored.map(drop).or_else(|error| if error.is_of_one_snapshot() { Ok(()) } else { Err(error) })
     }
@@ -268,7 +269,7 @@ impl<'a> Copier<'a> {
 }
 
 /// Copies the trees and contents of `snapshot`; returns its new root, and the losses.
-fn transfer(
+pub(super) fn transfer(
     walk: &Walk<'_>,
     context: &Context<'_>,
     snapshot: &Snapshot,
@@ -277,7 +278,8 @@ fn transfer(
     let root = root_of(snapshot)?;
     let reading = walk.reading;
     with_sink(walk.place, context.threads, |sink| {
-        let mut rebuild = Rebuild::new(reading.repository, sink, context.monitor, !walk.shares_ids);
+        let is_cut_anew = matches!(walk.reuse, Reuse::Nothing);
+        let mut rebuild = Rebuild::new(reading.repository, sink, context.monitor, is_cut_anew);
         let mut failure = None;
         let read = stream::run(
             reading,
@@ -298,7 +300,7 @@ fn transfer(
 }
 
 /// Returns `attachments`, with a fault set on each that has lost data.
-fn with_losses(attachments: &[Attachment], lost: &Losses) -> Vec<Attachment> {
+pub(super) fn with_losses(attachments: &[Attachment], lost: &Losses) -> Vec<Attachment> {
     let mut attachments = attachments.to_vec();
     for attachment in &mut attachments {
         if let Some(loss) = lost.of_attachment(&attachment.path) {

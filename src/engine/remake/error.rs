@@ -29,6 +29,8 @@ pub enum RemakeError {
     /// The patterns match everything in the snapshot.
     #[error("nothing would be left of snapshot {id}; `lifeboat forget {id}` removes all of it")]
     Empty { id: String },
+    #[error("no data is given up while replica {away} is out of reach: it may have what the others lack")]
+    Away { away: String },
     #[error("interrupted; what was stored is kept, and the same command continues from there")]
     Interrupted,
 }
@@ -53,6 +55,7 @@ impl RemakeError {
             RemakeError::Chain(ChainError::Store(error)) => error.kind(),
             RemakeError::Filter(_) | RemakeError::Empty { .. } => ErrorKind::Usage,
             RemakeError::Chain(ChainError::Local(_)) => ErrorKind::Failed,
+            RemakeError::Away { .. } => ErrorKind::NotNow,
             RemakeError::Interrupted => ErrorKind::Interrupted,
         }
     }

@@ -1,21 +1,22 @@
-//! Floor 7: creates snapshots from existing ones: copies in another repository, and rewritten ones.
+//! Floor 7: creates snapshots from existing ones: copies in another repository, rewritten ones, and
+//! replacements for damaged ones.
 //!
-//! Both read the trees of an old snapshot and write those of a new one, by the same protocol as a backup, so
+//! All read the trees of an old snapshot and write those of a new one, by the same protocol as a backup, so
 //! that garbage collection, replicas and locks need no special cases. The old snapshot is never changed.
 
 mod contents;
 pub mod copy;
 pub mod error;
-mod rebuild;
+pub mod rebuild;
 pub mod rewrite;
+pub mod salvage;
 mod sink;
 mod source;
 mod target;
 
-use std::sync::Arc;
-
 use crate::base::monitor::Monitor;
 use crate::base::time::Clock;
+use crate::browse::reading::Reading;
 
 #[derive(Clone)]
 pub struct Context<'a> {
@@ -23,6 +24,10 @@ pub struct Context<'a> {
     pub clock: &'a dyn Clock,
     /// Number of threads for each of reading and writing; at least 1.
     pub threads: usize,
-    /// The program's version, for the snapshots' records.
-    pub tool: Arc<str>,
+}
+
+impl<'a> Context<'a> {
+    pub fn of(reading: &Reading<'a>, clock: &'a dyn Clock) -> Self {
+        Self { monitor: reading.monitor, clock, threads: reading.threads }
+    }
 }

@@ -38,7 +38,7 @@ pub struct Losses {
 }
 
 impl Losses {
-    fn add(&mut self, loss: Loss) {
+    pub(super) fn add(&mut self, loss: Loss) {
         self.count += 1;
         if loss.path.split('/').nth(1) == Some(attachment::DIRECTORY) {
             self.attached.push(loss.clone());
@@ -65,7 +65,7 @@ struct Dir {
     path_len: usize,
 }
 
-pub struct Rebuild<'b, 's> {
+pub(super) struct Rebuild<'b, 's> {
     source: &'b IndexedRepository,
     sink: &'b mut Sink<'s>,
     monitor: &'b dyn Monitor,
@@ -139,7 +139,7 @@ impl<'b, 's> Rebuild<'b, 's> {
             Mark::EndFile(unlisted) => self.end_file(unlisted)?,
             Mark::Unreadable(mut entry, why) => {
                 entry.chunks = self.store(LeftOut::everything(), Vec::new())?;
-                entry.fault = Some(format!("nothing in it could be copied: {why}"));
+                entry.fault = Some(format!("everything in it is lost: {why}"));
                 self.lose(&entry.name, why);
                 self.add(&entry)?;
             }
@@ -177,7 +177,7 @@ impl<'b, 's> Rebuild<'b, 's> {
                 if let Some(dir) = self.dirs.last_mut() {
                     dir.left_out.unread.push(name);
                     if let Some(entry) = &mut dir.entry {
-                        entry.fault.get_or_insert_with(|| "some of its entries could not be copied".into());
+                        entry.fault.get_or_insert_with(|| "some of its entries are lost".into());
                     }
                 }
                 Ok(())

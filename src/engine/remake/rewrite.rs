@@ -195,17 +195,15 @@ impl<'a> Rewriter<'a> {
             if removed.count == 0 && tags == old.tags {
                 return Ok(None);
             }
-            // A snapshot that is only retagged keeps its identity, so its copies elsewhere still match. A
-            // rewritten copy must stay marked as rewritten, or the removed data would be copied again.
-            let is_retagged = removed.count == 0 && !(old.origin.is_some() && old.replaces.is_some());
+            let (origin, replaces) = old.lineage(repository.id(), removed.count == 0);
             let new = Snapshot {
                 root: RootChunks::spell(&root),
                 sources: self.sources_of(old)?,
                 attachments: self.attachments_of(old),
                 tags: tags.clone(),
                 statistics: reduced(old.statistics, &removed),
-                origin: if is_retagged { Some(old.original(repository.id())) } else { old.origin },
-                replaces: Some(old.id).filter(|_| !is_retagged),
+                origin,
+                replaces,
                 is_untrusted,
                 ..old.clone()
             };

@@ -3,15 +3,18 @@
 //! An already copied snapshot of the same job serves as the reference. Directories and files whose chunks
 //! match the reference are already in the target, so they are not read.
 
+use std::collections::HashSet;
 use std::vec::IntoIter;
 
-use crate::base::ids::ChunkId;
+use crate::base::error_kind::ErrorKind;
+use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::limits;
 use crate::browse::error::BrowseError;
 use crate::browse::reading::{Reading, at};
 use crate::browse::stream::Feeder;
 use crate::remake::target::Place;
 use crate::repo::lookup::show;
+use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
 
 /// One step of the walk. The chunks of a file follow its mark.
@@ -41,8 +44,18 @@ pub struct Reference {
 pub struct Walk<'w> {
     pub reading: &'w Reading<'w>,
     pub place: &'w Place<'w>,
-    /// True if both repositories use the same chunk ids.
-    pub shares_ids: bool,
+    pub reuse: Reuse<'w>,
+}
+
+/// The parts of a snapshot that the new one can refer to without reading them.
+#[derive(Clone, Copy)]
+pub enum Reuse<'w> {
+    /// The repositories use different chunk ids.
+    Nothing,
+    /// The chunks that the target has.
+    Chunks,
+    /// Within one repository: every readable chunk, and the trees with these keys.
+    Intact(&'w HashSet<[u8; 16]>),
 }
 
 /// A directory being walked.
@@ -92,6 +105,8 @@ impl Walk<'_> {
             if let Some(known) = known.as_ref().filter(|known| known.source == entry.chunks) {
                 entry.chunks = known.copy.clone();
                 feeder.mark(Mark::Ready(entry));
+            } else if entry.kind == EntryKind::Dir && self.is_intact(&entry.chunks) {
+                feeder.mark(Mark::Ready(entry));
             } else if entry.kind == EntryKind::Dir {
                 if frames.len() > limits::TREE_DEPTH_MAX {
                     return Err(BrowseError::TooDeep { path: show(&path) });
@@ -113,6 +128,10 @@ impl Walk<'_> {
             }
         }
         Ok(())
+    }
+
+    fn is_intact(&self, tree: &ChunkList) -> bool {
+        matches!(self.reuse, Reuse::Intact(trees) if trees.contains(&tree.key(b"")))
     }
 
     /// Reads the directory with the tree `list`.
@@ -137,7 +156,13 @@ impl Walk<'_> {
         let list = entry.chunks.clone();
         feeder.mark(Mark::File(entry));
         let listed = self.reading.each_id(path, &list, |id| {
-            let known = if self.shares_ids { self.known_len(&id) } else { None };
+            let known = match self.reuse {
+                Reuse::Nothing => None,
+                Reuse::Chunks => self.known_len(&id),
+                Reuse::Intact(_) => {
+                    readable_len(self.reading.repository, &id).map_err(|error| at(path, error))?
+                }
+            };
             let is_heard = match known {
                 Some(len) => feeder.mark(Mark::Known(id, len)),
                 None => feeder.chunk(id),
@@ -158,5 +183,19 @@ impl Walk<'_> {
         }
         let in_source = self.reading.repository.index().len_of(id);
         in_source.or_else(|| self.place.indexed.index().len_of(id))
+    }
+}
+
+/// The length of a chunk of contents; `None` if it is lost.
+pub fn readable_len(repository: &IndexedRepository, id: &ChunkId) -> Result<Option<u32>, ReadError> {
+    let len = repository.locate(ChunkKind::Data, id).and_then(|place| {
+        if repository.damage().packs.contains_key(&place.pack) {
+            repository.read_chunk(ChunkKind::Data, id)?;
+        }
+        Ok(place.len)
+    });
+    match len {
+        Err(error) if error.kind() == ErrorKind::Damage => Ok(None),
+        len => len.map(Some),
     }
 }

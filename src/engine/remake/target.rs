@@ -10,7 +10,7 @@ use crate::base::time::Timestamp;
 use crate::remake::Context;
 use crate::remake::error::RemakeError;
 use crate::repo::chain::Chain;
-use crate::repo::forget::{Deed, New, decide};
+use crate::repo::forget::{DecisionKind, New, decide};
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::session::Session;
@@ -86,7 +86,7 @@ impl<'a> Target<'a> {
         (snapshot.id, snapshot.epoch) = (session.id(), session.epoch());
         (snapshot.sequence, snapshot.previous) = (chain.sequence, chain.previous);
         (snapshot.segments, snapshot.last_segment) = (segments.names.len() as u32, segments.last);
-        snapshot.tool = self.context.tool.to_string();
+        snapshot.tool = concat!("lifeboat ", env!("CARGO_PKG_VERSION")).into();
         let hash = session.commit(keyring, &snapshot)?;
         // The snapshot is already committed, so failing to record it only causes a mention in `check`.
         if let Err(error) = chain.extend(snapshot.id, hash, snapshot.epoch, self.context.clock.now()) {
@@ -101,14 +101,14 @@ impl<'a> Target<'a> {
         if snapshots.is_empty() {
             return Ok(());
         }
-        let new = New { deed: Deed::Forget, snapshots, until: None, undoes: Vec::new() };
+        let new = New { deed: DecisionKind::Forget, snapshots, until: None, undoes: Vec::new() };
         decide(self.repository.client(), self.repository.keyring(), new, self.context.clock.now())?;
         Ok(())
     }
 
     /// Gives a copy the same protection as its original.
     pub fn protect(&self, snapshot: SnapshotId, until: Option<Timestamp>) -> Result<(), RemakeError> {
-        let new = New { deed: Deed::Protect, snapshots: vec![snapshot], until, undoes: Vec::new() };
+        let new = New { deed: DecisionKind::Protect, snapshots: vec![snapshot], until, undoes: Vec::new() };
         decide(self.repository.client(), self.repository.keyring(), new, self.context.clock.now())?;
         Ok(())
     }

@@ -43,12 +43,12 @@ pub(super) struct ReadAhead {
 
 #[derive(Debug, Default)]
 struct Kept {
-    packs: HashMap<PackName, Beginning>,
+    packs: HashMap<PackName, Prefix>,
     bytes: usize,
 }
 
 /// A pack's cached prefix. Locked during a fetch, so that threads do not fetch the same bytes.
-type Beginning = Arc<Mutex<Bytes>>;
+type Prefix = Arc<Mutex<Bytes>>;
 
 impl ReadAhead {
     fn kept(&self) -> MutexGuard<'_, Kept> {
@@ -56,7 +56,7 @@ impl ReadAhead {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn beginning(&self, pack: &PackName) -> Beginning {
+    fn beginning(&self, pack: &PackName) -> Prefix {
         Arc::clone(self.kept().packs.entry(*pack).or_default())
     }
 

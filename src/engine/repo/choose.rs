@@ -33,7 +33,7 @@ pub struct Unreadable {
 }
 
 #[derive(Clone, Debug, Default)]
-pub struct Shelf {
+pub struct SnapshotList {
     /// Readable snapshots, oldest first.
     pub snapshots: Vec<Snapshot>,
     pub unreadable: Vec<Unreadable>,
@@ -53,7 +53,7 @@ pub struct Chosen {
     pub damage: Option<String>,
 }
 
-impl Shelf {
+impl SnapshotList {
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, SnapshotError> {
         let mut shelf = Self::default();
         let (listed, revoked) = snapshot::list_with_revoked(client, keyring)?;
@@ -237,7 +237,7 @@ pub fn choose(
             let snapshot = snapshot::find(client, keyring, digits)?;
             Ok(Chosen { snapshot, note: None, warning: None, damage: None })
         }
-        _ => Shelf::read(client, keyring)?.choose(name, filter, now),
+        _ => SnapshotList::read(client, keyring)?.choose(name, filter, now),
     }
 }
 

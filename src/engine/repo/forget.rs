@@ -35,7 +35,7 @@ const SIGN_CONTEXT: &str = "decision";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub enum Deed {
+pub enum DecisionKind {
     Forget,
     Protect,
     /// Cancels the decisions in `undoes` for the listed snapshots.
@@ -50,7 +50,7 @@ pub struct Decision {
     pub name: SnapshotId,
     pub host: String,
     pub time: Timestamp,
-    pub deed: Deed,
+    pub deed: DecisionKind,
     pub snapshots: Vec<SnapshotId>,
     /// When the protection expires; `None` means never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -118,7 +118,7 @@ impl Decisions {
     pub fn of(all: Vec<Decision>) -> Self {
         let undone: HashSet<(SnapshotId, SnapshotId)> = all
             .iter()
-            .filter(|one| one.deed == Deed::Undo)
+            .filter(|one| one.deed == DecisionKind::Undo)
             .flat_map(|one| one.undoes.iter().flat_map(|name| one.snapshots.iter().map(|id| (*name, *id))))
             .collect();
         let mut decisions = Self { all, undone, ..Self::default() };
@@ -126,12 +126,13 @@ impl Decisions {
         let is_free = |(forget, id): &(&Decision, SnapshotId)| {
             ends.get(id).is_none_or(|end| end.is_some_and(|end| end <= forget.time))
         };
-        decisions.forgotten = decisions.standing(Deed::Forget).filter(is_free).map(|(_, id)| id).collect();
+        decisions.forgotten =
+            decisions.standing(DecisionKind::Forget).filter(is_free).map(|(_, id)| id).collect();
         decisions
     }
 
     /// All (decision, snapshot) pairs of this kind that have not been undone.
-    fn standing(&self, deed: Deed) -> impl Iterator<Item = (&Decision, SnapshotId)> {
+    fn standing(&self, deed: DecisionKind) -> impl Iterator<Item = (&Decision, SnapshotId)> {
         let of_sort = self.all.iter().filter(move |one| one.deed == deed);
         of_sort
             .flat_map(|one| one.snapshots.iter().map(move |id| (one, *id)))
@@ -156,7 +157,7 @@ impl Decisions {
     /// The latest protection expiry of each snapshot, even if already past; `None` means never.
     fn protection_ends(&self) -> HashMap<SnapshotId, Option<Timestamp>> {
         let mut ends: HashMap<SnapshotId, Option<Timestamp>> = HashMap::new();
-        for (one, id) in self.standing(Deed::Protect) {
+        for (one, id) in self.standing(DecisionKind::Protect) {
             let end = ends.entry(id).or_insert(one.until);
             *end = (*end).zip(one.until).map(|(one, other)| one.max(other));
         }
@@ -165,15 +166,15 @@ impl Decisions {
 
     /// Builds a decision that undoes every `deed` in force for `snapshots`. Undoing a protection also undoes
     /// any forget that it overruled, which would otherwise take effect unexpectedly.
-    pub fn undo(&self, deed: Deed, snapshots: &[SnapshotId]) -> New {
+    pub fn undo(&self, deed: DecisionKind, snapshots: &[SnapshotId]) -> New {
         let overruled = self
-            .standing(Deed::Forget)
-            .filter(|(_, id)| deed == Deed::Protect && !self.forgotten.contains(id));
+            .standing(DecisionKind::Forget)
+            .filter(|(_, id)| deed == DecisionKind::Protect && !self.forgotten.contains(id));
         let about = self.standing(deed).chain(overruled).filter(|(_, id)| snapshots.contains(id));
         let mut undoes: Vec<SnapshotId> = about.map(|(one, _)| one.name).collect();
         undoes.sort_unstable();
         undoes.dedup();
-        New { deed: Deed::Undo, snapshots: snapshots.to_vec(), until: None, undoes }
+        New { deed: DecisionKind::Undo, snapshots: snapshots.to_vec(), until: None, undoes }
     }
 
     /// Obsolete decisions: those that were undone, or whose snapshots are no longer `stored`. An undo stays
@@ -181,7 +182,7 @@ impl Decisions {
     pub fn spent(&self, stored: &HashSet<SnapshotId>) -> Vec<Key> {
         let there: HashSet<SnapshotId> = self.all.iter().map(|one| one.name).collect();
         let is_spent = |one: &&Decision| match one.deed {
-            Deed::Undo => !one.undoes.iter().any(|name| there.contains(name)),
+            DecisionKind::Undo => !one.undoes.iter().any(|name| there.contains(name)),
             _ => {
                 !one.snapshots.iter().any(|id| stored.contains(id) && !self.undone.contains(&(one.name, *id)))
             }
@@ -192,7 +193,7 @@ impl Decisions {
 
 #[derive(Clone, Debug)]
 pub struct New {
-    pub deed: Deed,
+    pub deed: DecisionKind,
     pub snapshots: Vec<SnapshotId>,
     pub until: Option<Timestamp>,
     pub undoes: Vec<SnapshotId>,
@@ -238,7 +239,7 @@ pub fn decode(keyring: &Keyring, key: &Key, body: &[u8]) -> Result<Option<Decisi
 mod tests {
     use std::collections::HashSet;
 
-    use super::{Decision, Decisions, Deed, New, SCHEMA};
+    use super::{Decision, DecisionKind, Decisions, New, SCHEMA};
     use crate::base::ids::SnapshotId;
     use crate::base::time::Timestamp;
 
@@ -252,20 +253,20 @@ mod tests {
         Decision { schema: SCHEMA.into(), name: id(name), host, time, deed, snapshots, until, undoes }
     }
 
-    fn about(deed: Deed, snapshots: &[u8], until: Option<i64>) -> New {
+    fn about(deed: DecisionKind, snapshots: &[u8], until: Option<i64>) -> New {
         let until = until.map(|seconds| Timestamp { seconds, nanos: 0 });
         New { deed, snapshots: snapshots.iter().copied().map(id).collect(), until, undoes: vec![] }
     }
 
     #[test]
     fn what_is_taken_back_can_be_decided_again_and_order_does_not_matter() {
-        let forget = decision(101, about(Deed::Forget, &[1, 2], None));
-        let undo = decision(102, Decisions::of(vec![forget.clone()]).undo(Deed::Forget, &[id(1)]));
+        let forget = decision(101, about(DecisionKind::Forget, &[1, 2], None));
+        let undo = decision(102, Decisions::of(vec![forget.clone()]).undo(DecisionKind::Forget, &[id(1)]));
         for all in [vec![forget.clone(), undo.clone()], vec![undo.clone(), forget.clone()]] {
             let decisions = Decisions::of(all);
             assert!(!decisions.is_forgotten(&id(1)) && decisions.is_forgotten(&id(2)));
         }
-        let again = decision(103, about(Deed::Forget, &[1], None));
+        let again = decision(103, about(DecisionKind::Forget, &[1], None));
         assert!(Decisions::of(vec![undo, again, forget]).is_forgotten(&id(1)));
     }
 
@@ -273,9 +274,9 @@ mod tests {
     fn protection_lasts_as_long_as_the_longest_that_stands() {
         let at = |seconds| Timestamp { seconds, nanos: 0 };
         let all = vec![
-            decision(101, about(Deed::Protect, &[1, 2], Some(10))),
-            decision(102, about(Deed::Protect, &[1], Some(20))),
-            decision(103, about(Deed::Protect, &[2], None)),
+            decision(101, about(DecisionKind::Protect, &[1, 2], Some(10))),
+            decision(102, about(DecisionKind::Protect, &[1], Some(20))),
+            decision(103, about(DecisionKind::Protect, &[2], None)),
         ];
         let decisions = Decisions::of(all);
         let protected = decisions.protected(at(5));
@@ -286,35 +287,36 @@ mod tests {
     #[test]
     fn a_protection_beats_a_forget_that_did_not_see_it_and_its_release_does_not_bring_that_back() {
         let at = |time, one: Decision| Decision { time: Timestamp { seconds: time, nanos: 0 }, ..one };
-        let (lasting, ending) = (about(Deed::Protect, &[1], None), about(Deed::Protect, &[2], Some(10)));
+        let (lasting, ending) =
+            (about(DecisionKind::Protect, &[1], None), about(DecisionKind::Protect, &[2], Some(10)));
         let all = vec![
             at(1, decision(101, lasting)),
             at(1, decision(102, ending)),
-            at(5, decision(103, about(Deed::Forget, &[1, 2, 3], None))),
+            at(5, decision(103, about(DecisionKind::Forget, &[1, 2, 3], None))),
         ];
         let decisions = Decisions::of(all.clone());
         assert_eq!(decisions.forgotten(), [id(3)]);
-        let release = at(20, decision(104, decisions.undo(Deed::Protect, &[id(1), id(2)])));
+        let release = at(20, decision(104, decisions.undo(DecisionKind::Protect, &[id(1), id(2)])));
         let released = Decisions::of([all.clone(), vec![release]].concat());
         assert!(released.protected(Timestamp::default()).is_empty());
         assert_eq!(released.forgotten(), [id(3)]);
         // After the end of its protection, a snapshot can be forgotten.
-        let late = at(10, decision(105, about(Deed::Forget, &[1, 2], None)));
+        let late = at(10, decision(105, about(DecisionKind::Forget, &[1, 2], None)));
         let decisions = Decisions::of([all, vec![late]].concat());
         assert!(decisions.is_forgotten(&id(2)) && !decisions.is_forgotten(&id(1)));
     }
 
     #[test]
     fn an_undo_outlives_what_it_takes_back() {
-        let forget = decision(101, about(Deed::Forget, &[1], None));
-        let undo = decision(102, Decisions::of(vec![forget.clone()]).undo(Deed::Forget, &[id(1)]));
+        let forget = decision(101, about(DecisionKind::Forget, &[1], None));
+        let undo = decision(102, Decisions::of(vec![forget.clone()]).undo(DecisionKind::Forget, &[id(1)]));
         let both = Decisions::of(vec![forget, undo.clone()]);
         for stored in [HashSet::from([id(1)]), HashSet::new()] {
             let spent = both.spent(&stored);
             assert_eq!(spent.len(), 1);
             assert!(spent[0].as_str().ends_with(&id(101).to_string()));
         }
-        let again = decision(103, about(Deed::Forget, &[1], None));
+        let again = decision(103, about(DecisionKind::Forget, &[1], None));
         assert!(Decisions::of(vec![again]).spent(&HashSet::from([id(1)])).is_empty());
         assert_eq!(Decisions::of(vec![undo]).spent(&HashSet::from([id(1)])).len(), 1);
     }

@@ -28,7 +28,7 @@ use crate::repo::publisher::verify_segment;
 use crate::repo::read::IndexedRepository;
 use crate::repo::session::{Announced, Session, SessionError};
 use crate::repo::slots::SlotError;
-use crate::repo::slots::open::{Wish, open_any};
+use crate::repo::slots::open::{SlotPreference, open_any};
 use crate::repo::twins::{self, Machine};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -98,7 +98,8 @@ impl Repository {
         check_fingerprint(&client, &config, pinned, &paths)?;
         let known = Known::of(&paths.state, &client.location());
         let hint = known.slot(role);
-        let keyring = open_any(&client, &config, identities, &Wish { role, slot: hint.as_deref() })?;
+        let keyring =
+            open_any(&client, &config, identities, &SlotPreference { role, slot: hint.as_deref() })?;
         if keyring.role() >= role {
             known.remember_slot(role, keyring.origin());
         }

@@ -215,7 +215,7 @@ mod tests {
     use crate::crypto::x25519::Identity;
     use crate::repo::config::{ChunkerSpec, Config};
     use crate::repo::keyring::{KeyError, Keyring};
-    use crate::repo::slots::open::{Wish, open_any};
+    use crate::repo::slots::open::{SlotPreference, open_any};
     use crate::repo::spare;
     use crate::store::client::Client;
     use crate::store::key::Key;
@@ -249,7 +249,7 @@ mod tests {
         }
 
         fn open(&self, identities: &IdentitySet) -> Result<Keyring, SlotError> {
-            open_any(&self.client, &self.config, identities, &Wish::default())
+            open_any(&self.client, &self.config, identities, &SlotPreference::default())
         }
     }
 
@@ -321,7 +321,9 @@ mod tests {
         world.add(Role::Restorer, "owner", &to_passphrase("correct horse"));
         let mut set = IdentitySet::identity(identity);
         set.add(IdentitySet::passphrase(passphrase("correct horse")));
-        let open = |role, slot| open_any(&world.client, &world.config, &set, &Wish { role, slot }).unwrap();
+        let open = |role, slot| {
+            open_any(&world.client, &world.config, &set, &SlotPreference { role, slot }).unwrap()
+        };
         assert_eq!(open(Role::Writer, None).role(), Role::Writer);
         assert_eq!(open(Role::Restorer, None).role(), Role::Restorer);
         assert_eq!(open(Role::Restorer, Some(writer.as_str())).role(), Role::Restorer);
@@ -329,7 +331,7 @@ mod tests {
         let alone = IdentitySet::passphrase(passphrase("wrong"));
         let mut set = IdentitySet::identity(world.add_identity(Role::Writer, "web2").1);
         set.add(alone);
-        let wish = Wish { role: Role::Restorer, slot: None };
+        let wish = SlotPreference { role: Role::Restorer, slot: None };
         let keyring = open_any(&world.client, &world.config, &set, &wish).unwrap();
         assert!(keyring.need(Role::Restorer, "restoring").is_err());
     }

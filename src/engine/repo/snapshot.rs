@@ -112,6 +112,22 @@ impl Snapshot {
         let own = Origin { repository, snapshot: self.id };
         self.origin.filter(|_| self.replaces.is_none()).unwrap_or(own)
     }
+
+    /// The `origin` and `replaces` of a snapshot that takes this one's place in `repository`.
+    ///
+    /// If nothing is removed on purpose, it keeps this one's identity, so that copies elsewhere still match.
+    /// But a rewritten copy must stay marked as rewritten, or the removed data would be copied again.
+    pub fn lineage(
+        &self,
+        repository: RepositoryId,
+        removes_nothing: bool,
+    ) -> (Option<Origin>, Option<SnapshotId>) {
+        if removes_nothing && !(self.origin.is_some() && self.replaces.is_some()) {
+            (Some(self.original(repository)), None)
+        } else {
+            (self.origin, Some(self.id))
+        }
+    }
 }
 
 /// Identifies a snapshot of any repository.

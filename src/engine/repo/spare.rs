@@ -17,7 +17,7 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::refetch::{self, Unread};
-use crate::store::replicas::Vouching;
+use crate::store::replicas::SpareRules;
 
 const SUFFIX: &str = ".spare";
 /// The config's spare is below `keys/`, so that any role allowed to write keys can write it.
@@ -26,7 +26,7 @@ const CONFIG_SPARE: &str = "keys/config.spare";
 const HEAD_BYTES: usize = 65;
 
 /// Lets a replicated store use spare copies to decide which replica's object is intact.
-pub const VOUCHING: Vouching = Vouching {
+pub const VOUCHING: SpareRules = SpareRules {
     spare_of: |key| has_spare(key.as_str()).then(|| spare_key(key).ok()).flatten(),
     confirms: |key, body, spares| match original_of(key.as_str()) {
         Some(original) => Key::new(original).is_ok_and(|original| decode(&original, body).is_some()),

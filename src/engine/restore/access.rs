@@ -17,11 +17,11 @@ use crate::sys::process;
 use crate::sys::target::{Target, TargetDir};
 
 /// Open handles, by item, for planned directories that are symbolic links at the target.
-pub type Ways = HashMap<u32, TargetDir>;
+pub type LinkedDirs = HashMap<u32, TargetDir>;
 
 /// Opens the directories that are reached through symbolic links; also returns the failures.
-pub fn open_ways(target: &Target, items: &Items) -> (Ways, Vec<(u32, SysError)>) {
-    let (mut ways, mut failed) = (Ways::new(), Vec::new());
+pub fn open_ways(target: &Target, items: &Items) -> (LinkedDirs, Vec<(u32, SysError)>) {
+    let (mut ways, mut failed) = (LinkedDirs::new(), Vec::new());
     for number in (0..items.len()).filter(|number| items.get(*number).by_link) {
         match target.on_the_way(&items.names(number)) {
             Ok(dir) => drop(ways.insert(number, dir)),

@@ -20,16 +20,16 @@ use crate::sys::stat::{FileKind, Stat};
 use crate::sys::way;
 
 /// An existing directory at the target.
-struct There {
+struct ExistingDir {
     stat: Stat,
     /// The link's destination, if the directory is reached through a symbolic link.
     landed: Option<DirHandle>,
 }
 
-impl There {
+impl ExistingDir {
     /// Records in `planned` how the directory is reached and whether its permissions must change first.
     fn note_in(&self, planned: &mut Item, above: &Frame, entry: &Entry) {
-        let There { stat, landed } = self;
+        let ExistingDir { stat, landed } = self;
         let is_wider = !planned.is_way && stat.mode12 & 0o777 & !entry.mode != 0;
         planned.by_link = landed.is_some();
         planned.needs_opening = is_wider || stat.refuses_work();
@@ -145,13 +145,13 @@ impl Walk<'_> {
     }
 
     /// Opens the directory at the target; follows a link only if `follows` is set.
-    fn reach(&self, there: Option<Stat>, follows: bool) -> SysResult<Option<There>> {
+    fn reach(&self, there: Option<Stat>, follows: bool) -> SysResult<Option<ExistingDir>> {
         match (there, &self.root) {
-            (Some(stat), _) if stat.kind == FileKind::Dir => Ok(Some(There { stat, landed: None })),
+            (Some(stat), _) if stat.kind == FileKind::Dir => Ok(Some(ExistingDir { stat, landed: None })),
             (Some(stat), Some(root)) if stat.kind == FileKind::Symlink && follows => {
                 let names: Vec<&[u8]> = self.path[1..].split(|byte| *byte == b'/').collect();
                 let landed = way::follow(root, &names)?;
-                Ok(Some(There { stat: landed.stat()?, landed: Some(landed) }))
+                Ok(Some(ExistingDir { stat: landed.stat()?, landed: Some(landed) }))
             }
             _ => Ok(None),
         }
@@ -184,7 +184,7 @@ impl Walk<'_> {
         Ok(None)
     }
 
-    fn enter(&self, there: &There, above: &Frame, entry: &Entry, depth: usize) -> SysResult<Existing> {
+    fn enter(&self, there: &ExistingDir, above: &Frame, entry: &Entry, depth: usize) -> SysResult<Existing> {
         let stat = &there.stat;
         if let Some(landed) = &there.landed {
             return Ok(Existing::Open(landed.clone()));

@@ -14,7 +14,7 @@ use crate::base::ids::ChunkId;
 use crate::base::limits;
 use crate::chunker::Chunker;
 use crate::repo::tree::EntryKind;
-use crate::restore::content::{Slot, Way, segments};
+use crate::restore::content::{Slot, WriteMode, segments};
 use crate::restore::execute::Run;
 use crate::restore::items::{Action, Hole, Item, Placement};
 use crate::restore::verify::has_chunk;
@@ -77,7 +77,7 @@ impl Run<'_> {
         let holes = items.holes(number);
         let Ok((old, stat)) = dir.handle().open_regular_child(name) else {
             // An unreadable file can still be replaced.
-            self.set_way(number, Way::Beside);
+            self.set_way(number, WriteMode::Beside);
             return self.finish_if_whole(dir, number, &[]);
         };
         let mut reader = Reader { run: self, file: &old, size: stat.size, buffer: Vec::new() };
@@ -107,11 +107,11 @@ impl Run<'_> {
             reader.find_moved(placements, &mut found);
         }
         let mut way = choose_way(&stat, item, is_whole, placements, &found);
-        if way == Way::InPlace && is_running(dir, name) {
-            way = Way::Beside;
+        if way == WriteMode::InPlace && is_running(dir, name) {
+            way = WriteMode::Beside;
         }
         self.set_way(number, way);
-        if way == Way::InPlace {
+        if way == WriteMode::InPlace {
             found.iter_mut().filter(|place| **place != Some(Place::Home)).for_each(|place| *place = None);
         }
         self.take_over(dir, number, &mut reader, &mut found)?;
@@ -124,7 +124,7 @@ impl Run<'_> {
         self.finish_if_whole(dir, number, &found)
     }
 
-    fn set_way(&self, number: u32, way: Way) {
+    fn set_way(&self, number: u32, way: WriteMode) {
         let slot = Slot { way, ..Slot::default() };
         let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
         slots.insert(number, Arc::new(Mutex::new(slot)));
@@ -143,7 +143,7 @@ impl Run<'_> {
         let (_, placements) = items.placements_of(number);
         let holes = items.holes(number);
         let named = |error| SysError::new("write", items.path(number), error);
-        if self.slot_way(number) == Way::InPlace {
+        if self.slot_way(number) == WriteMode::InPlace {
             if reader.size != items.get(number).size || !holes.is_empty() {
                 let file = self.open_slot(dir, number)?;
                 content::set_len(&file, items.get(number).size).map_err(named)?;
@@ -220,7 +220,7 @@ fn choose_way(
     is_whole: bool,
     placements: &[Placement],
     found: &[Option<Place>],
-) -> Way {
+) -> WriteMode {
     let bytes = |wanted: fn(&Place) -> bool| -> u64 {
         let pairs = placements.iter().zip(found);
         pairs
@@ -234,11 +234,11 @@ fn choose_way(
     if has_others || (stat.mode12 & 0o600 != 0o600 && !process::is_root()) {
         // Replace the file: either it is not writable, or it has hard links that may be separate files in the
         // snapshot.
-        Way::Beside
+        WriteMode::Beside
     } else if is_whole || item.keeps_links || (item.size >= IN_PLACE_MIN_BYTES && home >= moved && home > 0) {
-        Way::InPlace
+        WriteMode::InPlace
     } else {
-        Way::Beside
+        WriteMode::Beside
     }
 }
 

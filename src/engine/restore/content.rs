@@ -28,7 +28,7 @@ const OPEN_FILES_MAX: usize = 192;
 const PREALLOCATE_MIN_BYTES: u64 = 4 << 20;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Way {
+pub enum WriteMode {
     /// Under its own name, if the file did not exist.
     #[default]
     New,
@@ -41,7 +41,7 @@ pub enum Way {
 /// The state of a file that is written in several steps.
 #[derive(Debug, Default)]
 pub struct Slot {
-    pub way: Way,
+    pub way: WriteMode,
     /// The open file, unless too many are open.
     pub file: Option<Arc<File>>,
     /// True once the file was created or written to.
@@ -157,9 +157,9 @@ impl<'r> Writer<'r> {
             let item = placements[group[0] as usize].item;
             match self.write_group(item, group, &block) {
                 Ok(written) => bytes += written,
-                Err(Trouble::System(error)) => run.fail(item, &error),
-                Err(Trouble::Damage(why)) => run.fail_text(item, why, true),
-                Err(Trouble::Before) => {}
+                Err(WriteFailure::System(error)) => run.fail(item, &error),
+                Err(WriteFailure::Damage(why)) => run.fail_text(item, why, true),
+                Err(WriteFailure::Before) => {}
             }
             files += u64::from(self.release(item, group.len()));
             if run.stopped() {
@@ -171,11 +171,11 @@ impl<'r> Writer<'r> {
     }
 
     /// Writes one file's pieces of a block; returns the number of bytes written.
-    fn write_group(&mut self, number: u32, group: &[u32], block: &[u8]) -> Result<u64, Trouble> {
+    fn write_group(&mut self, number: u32, group: &[u32], block: &[u8]) -> Result<u64, WriteFailure> {
         let run = self.run;
         let items = &run.plan.items;
         if run.has_failed(number) {
-            return Err(Trouble::Before);
+            return Err(WriteFailure::Before);
         }
         for at in group {
             self.check(&items.placements()[*at as usize], block)?;
@@ -189,7 +189,7 @@ impl<'r> Writer<'r> {
         } else {
             (None, self.open(number)?)
         };
-        let is_new = is_simple || run.slot_way(number) != Way::InPlace;
+        let is_new = is_simple || run.slot_way(number) != WriteMode::InPlace;
         let named = |error| SysError::new("write", items.path(number), error);
         let holes = items.holes(number);
         let skip_zeros = run.options.sparse && is_new;
@@ -217,7 +217,7 @@ impl<'r> Writer<'r> {
     }
 
     /// Checks a chunk against its id; each chunk of a block is hashed only once.
-    fn check(&mut self, placement: &Placement, block: &[u8]) -> Result<(), Trouble> {
+    fn check(&mut self, placement: &Placement, block: &[u8]) -> Result<(), WriteFailure> {
         let key = (placement.offset, placement.len);
         let known = self.checked.get(&key).filter(|(id, _)| *id == placement.id).map(|(_, right)| *right);
         let right = known.unwrap_or_else(|| {
@@ -230,7 +230,10 @@ impl<'r> Writer<'r> {
             return Ok(());
         }
         let pack = self.run.plan.packs[self.run.plan.blocks[placement.block as usize].pack as usize].name;
-        Err(Trouble::Damage(format!("pack {pack} is damaged: chunk {} does not match its id", placement.id)))
+        Err(WriteFailure::Damage(format!(
+            "pack {pack} is damaged: chunk {} does not match its id",
+            placement.id
+        )))
     }
 
     /// Marks `count` placements of a file as handled. After the last placement, the file is finished or
@@ -282,20 +285,20 @@ impl Run<'_> {
         }
         let path = items.path(number);
         let beside = name_beside(&path);
-        let name = if slot.way == Way::Beside { beside.as_slice() } else { items.name(number) };
-        let file = if slot.begun || slot.way == Way::InPlace {
+        let name = if slot.way == WriteMode::Beside { beside.as_slice() } else { items.name(number) };
+        let file = if slot.begun || slot.way == WriteMode::InPlace {
             let file = match dir.open_existing_for_update(name) {
                 Err(error) if error.is_denied() && dir.clear_forbidding_flags(name) => {
                     dir.open_existing_for_update(name)?.0
                 }
                 opened => opened?.0,
             };
-            if slot.way == Way::InPlace && !slot.begun {
+            if slot.way == WriteMode::InPlace && !slot.begun {
                 dir.close_to_others(name, &file, &self.wanted(number, false).attributes())?;
             }
             file
         } else {
-            if slot.way == Way::Beside {
+            if slot.way == WriteMode::Beside {
                 dir.unlink(name)?;
             }
             let file = dir.create_file(name)?;
@@ -321,9 +324,11 @@ impl Run<'_> {
         Ok(())
     }
 
-    pub fn slot_way(&self, number: u32) -> Way {
+    pub fn slot_way(&self, number: u32) -> WriteMode {
         let slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
-        slots.get(&number).map_or(Way::New, |slot| slot.lock().unwrap_or_else(PoisonError::into_inner).way)
+        slots
+            .get(&number)
+            .map_or(WriteMode::New, |slot| slot.lock().unwrap_or_else(PoisonError::into_inner).way)
     }
 
     /// Sets the metadata of a file written in several steps, and renames it if necessary.
@@ -331,11 +336,11 @@ impl Run<'_> {
         let items = &self.plan.items;
         let file = self.open_slot(dir, number)?;
         let way = self.slot_way(number);
-        let wanted = self.wanted(number, way != Way::InPlace);
+        let wanted = self.wanted(number, way != WriteMode::InPlace);
         let beside = name_beside(&items.path(number));
-        let name = if way == Way::Beside { beside.as_slice() } else { items.name(number) };
+        let name = if way == WriteMode::Beside { beside.as_slice() } else { items.name(number) };
         self.note_metadata(number, &dir.set_file_attributes(name, &file, &wanted.attributes()));
-        if way == Way::Beside {
+        if way == WriteMode::Beside {
             dir.clear_forbidding_flags(items.name(number));
             dir.rename(name, dir, items.name(number), true)
                 .map_err(|error| SysError::new("replace", items.path(number), error.source))?;
@@ -358,9 +363,9 @@ impl Run<'_> {
         let way = slot.way;
         let path = items.path(number);
         let done = match way {
-            Way::New => dir.unlink(items.name(number)),
-            Way::Beside => dir.unlink(&name_beside(&path)),
-            Way::InPlace => {
+            WriteMode::New => dir.unlink(items.name(number)),
+            WriteMode::Beside => dir.unlink(&name_beside(&path)),
+            WriteMode::InPlace => {
                 let incomplete = name_incomplete(&path);
                 dir.rename(items.name(number), dir, &incomplete, true).map(|()| {
                     let (path, incomplete) = (show_path(&path), show_path(&incomplete));
@@ -378,7 +383,7 @@ impl Run<'_> {
         let open: Vec<u32> =
             self.slots.lock().unwrap_or_else(PoisonError::into_inner).keys().copied().collect();
         let mut dirs = self.dirs();
-        for number in open.into_iter().filter(|number| self.slot_way(*number) != Way::InPlace) {
+        for number in open.into_iter().filter(|number| self.slot_way(*number) != WriteMode::InPlace) {
             if let Ok(dir) = dirs.get(self.plan.items.get(number).parent) {
                 self.give_up(&dir, number);
             }
@@ -387,7 +392,7 @@ impl Run<'_> {
 }
 
 /// Why a group of pieces was not written.
-enum Trouble {
+enum WriteFailure {
     /// A system call failed.
     System(SysError),
     Damage(String),
@@ -395,9 +400,9 @@ enum Trouble {
     Before,
 }
 
-impl From<SysError> for Trouble {
+impl From<SysError> for WriteFailure {
     fn from(error: SysError) -> Self {
-        Trouble::System(error)
+        WriteFailure::System(error)
     }
 }
 

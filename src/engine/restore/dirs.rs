@@ -3,7 +3,7 @@
 //! A block holds neighbouring files, so the next file's directory is usually a recently used one. No symbolic
 //! links are followed here: `access` has already opened the directories behind links.
 
-use crate::restore::access::Ways;
+use crate::restore::access::LinkedDirs;
 use crate::restore::items::{Items, ROOT};
 use crate::sys::error::SysResult;
 use crate::sys::target::{Target, TargetDir};
@@ -16,7 +16,7 @@ const OPEN_MAX: usize = 24;
 pub struct Dirs<'a> {
     target: &'a Target,
     items: &'a Items,
-    ways: &'a Ways,
+    ways: &'a LinkedDirs,
     open_max: usize,
     /// The most recently used is last.
     open: Vec<(u32, TargetDir)>,
@@ -24,7 +24,7 @@ pub struct Dirs<'a> {
 
 impl<'a> Dirs<'a> {
     /// An empty cache for up to `open_max` directories.
-    pub fn new(target: &'a Target, items: &'a Items, ways: &'a Ways, open_max: usize) -> Self {
+    pub fn new(target: &'a Target, items: &'a Items, ways: &'a LinkedDirs, open_max: usize) -> Self {
         let open_max = open_max.clamp(2, OPEN_MAX);
         Self { target, items, ways, open_max, open: Vec::with_capacity(open_max) }
     }

@@ -13,7 +13,7 @@ use std::time::Instant;
 
 use crate::base::error_kind::chain;
 use crate::base::monitor::{Event, Interrupt, Monitor};
-use crate::restore::access::{Ways, open_ways};
+use crate::restore::access::{LinkedDirs, open_ways};
 use crate::restore::content::Slots;
 use crate::restore::dirs::Dirs;
 use crate::restore::error::RestoreError;
@@ -81,7 +81,7 @@ pub struct Run<'a> {
     pub counters: Counters,
     pub target: Target,
     /// Directories reached through symbolic links.
-    pub ways: Ways,
+    pub ways: LinkedDirs,
     /// This process's limit on open files.
     pub open_files_max: usize,
     /// Ancestor directories that were temporarily made writable.

@@ -94,6 +94,8 @@ fn texts(patterns: &[String]) -> Vec<Vec<u8>> {
 pub struct Past {
     /// Files finished since the machine started: size and modification time.
     done: HashMap<PathHash, (u64, Timestamp)>,
+    /// Files finished before the machine started.
+    done_earlier: HashSet<PathHash>,
     /// Files that existed before the restore and are to be kept.
     kept: HashSet<PathHash>,
     /// True if part of the restore ran before the last reboot.
@@ -139,6 +141,8 @@ impl Past {
                     })();
                     if same_boot {
                         past.done.extend(entry);
+                    } else {
+                        past.done_earlier.extend(entry.map(|(hash, _)| hash));
                     }
                 }
                 _ => {}
@@ -150,6 +154,11 @@ impl Past {
     /// True if the file was finished and has not changed since.
     pub fn is_done(&self, path: &[u8], size: u64, mtime: Timestamp) -> bool {
         self.done.get(&path_hash(path)) == Some(&(size, mtime))
+    }
+
+    /// True if the file was finished before the last reboot, which may have cost it some of its contents.
+    pub fn was_done_earlier(&self, path: &[u8]) -> bool {
+        self.done_earlier.contains(&path_hash(path))
     }
 
     /// True if the file existed before the restore.

@@ -52,7 +52,10 @@ impl Walk<'_> {
         // A restore keeps each file private until the contents are complete.
         let is_private = stat.mode12 & 0o077 == 0;
         if self.has_only_snapshot_data(item, entry, dir)? {
-            (has_full_size || is_private).then_some(true)
+            // A power failure may have shortened a finished file, but so may its user.
+            let is_shortened =
+                stat.size > 0 && self.past.is_some_and(|past| past.was_done_earlier(&self.path));
+            (has_full_size || is_private && !is_shortened).then_some(true)
         } else {
             (!has_full_size || !is_private).then_some(false)
         }

@@ -43,7 +43,7 @@ pub struct Client {
     store: Arc<dyn Store>,
     /// `None` for a blocking store.
     executor: Option<Arc<Executor>>,
-    patience: Patience,
+    patience: GracePeriod,
     /// See [`Client::look_first`].
     looks_first: Arc<AtomicBool>,
     pub(super) recall: Option<Recall>,
@@ -51,13 +51,13 @@ pub struct Client {
 
 /// Decides when to stop waiting for an unresponsive store, which happens only after an interrupt.
 #[derive(Clone, Debug, Default)]
-struct Patience {
+struct GracePeriod {
     interrupt: Interrupt,
     /// Set once an operation has been abandoned, so that later ones skip the grace period.
     is_over: Arc<AtomicBool>,
 }
 
-impl Patience {
+impl GracePeriod {
     /// Whether to abandon an operation with `bytes` to send; `since` is when the interrupt was seen.
     fn ends(&self, since: &mut Option<Instant>, bytes: usize) -> bool {
         if !self.interrupt.is_set() {
@@ -82,7 +82,7 @@ impl Client {
 
     /// Makes the client stop waiting for an unresponsive store shortly after `interrupt` is set.
     pub fn heeding(mut self, interrupt: &Interrupt) -> Client {
-        self.patience = Patience { interrupt: interrupt.clone(), is_over: Arc::default() };
+        self.patience = GracePeriod { interrupt: interrupt.clone(), is_over: Arc::default() };
         self
     }
 

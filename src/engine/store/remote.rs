@@ -86,7 +86,7 @@ struct Task {
     limit: Duration,
 }
 
-struct Tries<'a> {
+struct Attempts<'a> {
     store: &'a RemoteStore,
     made: u32,
     began: Duration,
@@ -134,16 +134,16 @@ impl RemoteStore {
         Task { sent_bytes, ..self.task(action, key, sent_bytes) }
     }
 
-    fn tries(&self) -> Tries<'_> {
+    fn tries(&self) -> Attempts<'_> {
         self.tuning.counters.note(|counts| counts.operations += 1);
-        Tries { store: self, made: 1, began: self.clock.now() }
+        Attempts { store: self, made: 1, began: self.clock.now() }
     }
 
     /// Makes one attempt; `received` returns the size of the result in bytes.
     async fn attempt<T>(
         &self,
         task: &Task,
-        tries: &Tries<'_>,
+        tries: &Attempts<'_>,
         operation: StoreFuture<'_, T>,
         received: fn(&T) -> u64,
     ) -> Result<T, StoreError> {
@@ -245,7 +245,12 @@ impl RemoteStore {
     }
 
     /// Reads `key` back after a write of `body` whose outcome is unknown.
-    async fn read_back(&self, key: &Key, body: &Bytes, tries: &mut Tries<'_>) -> Result<Found, StoreError> {
+    async fn read_back(
+        &self,
+        key: &Key,
+        body: &Bytes,
+        tries: &mut Attempts<'_>,
+    ) -> Result<Found, StoreError> {
         let size = body.len() as u64;
         let task = self.task(Action::Get, key, size);
         let mut before: Option<Bytes> = None;
@@ -293,7 +298,7 @@ impl RemoteStore {
     }
 }
 
-impl Tries<'_> {
+impl Attempts<'_> {
     /// Time limit for the next attempt: shorter for small requests until the store first answers.
     fn limit(&self, task: &Task) -> Duration {
         if self.store.has_answered.load(Ordering::Relaxed) || task.sent_bytes > SLOWEST_BYTES_PER_SECOND {

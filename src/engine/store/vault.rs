@@ -176,7 +176,7 @@ pub fn on<'a, T: Send + 'a>(
     match store.vault() {
         Some(vault) => ask(vault),
         None => {
-            let why = "it keeps no versions; that needs an S3 bucket with versioning".into();
+            let why = "this needs an S3 bucket with versioning".into();
             Box::pin(ready(Err(StoreError::Unsupported { location: store.location(), why })))
         }
     }

@@ -57,12 +57,12 @@ pub struct Listing {
     /// Entries that could be examined, sorted by name.
     pub entries: Vec<Listed>,
     /// Entries that could not be examined, sorted by name.
-    pub errors: Vec<Unseen>,
+    pub errors: Vec<StatFailure>,
 }
 
 /// An entry that could not be examined.
 #[derive(Debug)]
-pub struct Unseen {
+pub struct StatFailure {
     pub name: Vec<u8>,
     /// The file type, if the directory entry provides it.
     pub kind: Option<FileKind>,
@@ -260,7 +260,7 @@ pub fn scan(dir: &DirHandle) -> SysResult<Listing> {
     for (Name { name, kind, ino }, stat) in names.into_iter().zip(stats) {
         match stat.unwrap_or_else(|| Err(io::Error::other("too many entries"))) {
             Ok(stat) => listing.entries.push(Listed { name, stat }),
-            Err(error) => listing.errors.push(Unseen { name, kind, ino, error }),
+            Err(error) => listing.errors.push(StatFailure { name, kind, ino, error }),
         }
     }
     Ok(listing)

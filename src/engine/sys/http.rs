@@ -263,7 +263,7 @@ impl HttpClient {
             .timeout_connect(Some(self.options.connect_limit))
             .timeout_global(Some(self.options.total_limit))
             .build();
-        let connector = DefaultConnector::new().chain(Noting(Arc::clone(is_connected)));
+        let connector = DefaultConnector::new().chain(SendMarker(Arc::clone(is_connected)));
         Agent::with_parts(config, connector, Names::default())
     }
 
@@ -378,9 +378,9 @@ fn tls_fault(error: &Error) -> Option<String> {
 
 /// The last connector in the chain. Records the point after which the server may have received data.
 #[derive(Debug)]
-struct Noting(Arc<AtomicBool>);
+struct SendMarker(Arc<AtomicBool>);
 
-impl<T: Transport> Connector<T> for Noting {
+impl<T: Transport> Connector<T> for SendMarker {
     type Out = T;
 
     fn connect(&self, _: &ConnectionDetails<'_>, chained: Option<T>) -> Result<Option<T>, Error> {

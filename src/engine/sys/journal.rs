@@ -6,7 +6,8 @@
 //! damage, and is reported with its line number. Anyone who can write the file could recompute the hashes or
 //! truncate it, so run records are signed as well (`repo::evidence`).
 //!
-//! Bodies are opaque to this module.
+//! Bodies are opaque to this module. Plans and runbooks share it, but not the logic above it: they differ in
+//! how they retry, what they do about surviving processes, and how they store evidence.
 
 use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{Read as _, Seek as _, SeekFrom, Write as _};

@@ -51,7 +51,7 @@ fn read_unseen(terminal: &File, prompt: &str) -> io::Result<SecretText> {
     // Dropped after `unseen`, so that the terminal is restored before a signal ends the process.
     let mut typed = UntilSignal::new(terminal)?;
     // Turn echo off before prompting: the switch discards pending input, which could lose the answer.
-    let unseen = Unseen::start(terminal)?;
+    let unseen = EchoOff::start(terminal)?;
     out.write_all(prompt.as_bytes())?;
     let line = read_line(&mut typed);
     drop(unseen);
@@ -61,12 +61,12 @@ fn read_unseen(terminal: &File, prompt: &str) -> io::Result<SecretText> {
 
 /// A guard that turns off echo and line buffering. Ctrl-C arrives as a byte rather than a signal, so that the
 /// terminal is always restored.
-struct Unseen<'a> {
+struct EchoOff<'a> {
     terminal: &'a File,
     before: Termios,
 }
 
-impl<'a> Unseen<'a> {
+impl<'a> EchoOff<'a> {
     fn start(terminal: &'a File) -> io::Result<Self> {
         let before = rustix::termios::tcgetattr(terminal)?;
         let mut modes = before.clone();
@@ -78,7 +78,7 @@ impl<'a> Unseen<'a> {
     }
 }
 
-impl Drop for Unseen<'_> {
+impl Drop for EchoOff<'_> {
     fn drop(&mut self) {
         // Fails only if the terminal is gone.
         let _ = rustix::termios::tcsetattr(self.terminal, OptionalActions::Drain, &self.before);

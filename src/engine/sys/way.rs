@@ -37,12 +37,12 @@ enum Step {
 /// Opens the directory `names` below `target`, following links by the rule above.
 pub fn follow(target: &DirHandle, names: &[&[u8]]) -> SysResult<DirHandle> {
     let place = names.iter().fold(target.place().clone(), |place, name| place.child(name));
-    let opened = Way::new(target).and_then(|way| way.walk(names));
+    let opened = Resolver::new(target).and_then(|way| way.walk(names));
     let fd = opened.map_err(|error| SysError::new("open the directory", place.path(), error))?;
     Ok(DirHandle::from_fd(fd, Place::root(&place.path())))
 }
 
-struct Way<'a> {
+struct Resolver<'a> {
     target: &'a DirHandle,
     is_own_root: bool,
     /// The stack of directories entered below the target.
@@ -51,7 +51,7 @@ struct Way<'a> {
     links: usize,
 }
 
-impl<'a> Way<'a> {
+impl<'a> Resolver<'a> {
     fn new(target: &'a DirHandle) -> io::Result<Self> {
         let is_own_root = Stat::of_fd(open::on_the_way(b"/")?)?.is_same_file(&Stat::of_fd(target)?);
         Ok(Self { target, is_own_root, reached: Vec::new(), left: Vec::new(), links: 0 })

@@ -7,13 +7,13 @@ use std::time::Instant;
 
 use crate::base::error_kind::chain;
 use crate::plan::apply::commands::{self, Runner};
-use crate::plan::apply::log::{self, BegunDisk, How, Line};
+use crate::plan::apply::log::{self, BegunDisk, Completion, Line};
 use crate::plan::apply::sandbox::Confinement;
-use crate::plan::apply::schedule::StepError;
 use crate::plan::apply::{Context, disks, keep, probes, sandbox};
 use crate::plan::artefact::{Files, Step, Work};
 use crate::plan::build::forecast::{load_of, place_of};
 use crate::plan::error::PlanError;
+use crate::plan::error::StepError;
 use crate::plan::file::model::TargetKind;
 use crate::plan::files;
 use crate::plan::predict::{Load, Observation, method_of};
@@ -58,7 +58,7 @@ pub struct Shared<'a> {
 
 /// How a step was completed and how much work it took.
 pub struct Acted {
-    pub how: How,
+    pub how: Completion,
     pub observation: Option<Observation>,
 }
 
@@ -76,15 +76,15 @@ impl Shared<'_> {
                 let is_look = matches!(verify.probe, Probe::Checksum { .. } | Probe::File { .. });
                 let runner = if is_look { self.outside(Some(step)) } else { self.runner(Some(step))? };
                 probes::verify(&runner, verify)?;
-                How::Now
+                Completion::Now
             }
             Work::Files(files) => {
                 load = self.restore(step, files)?;
-                How::Now
+                Completion::Now
             }
             Work::Action(action) => self.action(step, instead.unwrap_or(action), in_doubt)?,
         };
-        let observation = (how == How::Now).then(|| Observation {
+        let observation = (how == Completion::Now).then(|| Observation {
             method: method_of(step),
             place: place_of(content),
             load,
@@ -93,13 +93,13 @@ impl Shared<'_> {
         Ok(Acted { how, observation })
     }
 
-    fn action(&self, step: &Step, action: &Action, in_doubt: bool) -> Result<How, StepError> {
+    fn action(&self, step: &Step, action: &Action, in_doubt: bool) -> Result<Completion, StepError> {
         let binds = matches!(action.operation, Operation::Attach(_));
         // Always check first for these stages: an earlier run may already have loaded the database.
         let asks_first = matches!(action.stage, Stage::Custom | Stage::Databases);
         if (in_doubt || action.volatile || asks_first) && !binds {
             match &action.check {
-                Some(check) if self.is_done(step, action, check)? => return Ok(How::Already),
+                Some(check) if self.is_done(step, action, check)? => return Ok(Completion::Already),
                 _ if in_doubt && !action.repeatable && !self.repeat.contains(&step.id) => {
                     return Err(StepError::waiting(format!(
                         "an earlier run was interrupted during this step, so it may or may not be done; \
@@ -139,7 +139,7 @@ impl Shared<'_> {
                 self.restore_as(step, &files, target)?;
             }
         }
-        Ok(How::Now)
+        Ok(Completion::Now)
     }
 
     /// Whether the action's check shows that the work is already done.

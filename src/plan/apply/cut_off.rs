@@ -14,7 +14,7 @@ use crate::sys::lock::{Lock, LockError};
 
 /// A run that can be resumed.
 #[derive(Clone, Debug, serde::Serialize)]
-pub struct CutOff {
+pub struct InterruptedRun {
     /// The plan's id.
     pub plan: String,
     pub name: String,
@@ -24,7 +24,7 @@ pub struct CutOff {
     pub steps: usize,
 }
 
-impl CutOff {
+impl InterruptedRun {
     /// The command that resumes the run.
     pub fn command(&self) -> String {
         format!("lifeboat plan apply {}", &self.plan[..12.min(self.plan.len())])
@@ -33,9 +33,9 @@ impl CutOff {
 
 /// All resumable runs on this machine, oldest first. Unreadable runs are skipped; applying the plan reports
 /// the error.
-pub fn cut_off(state_dir: &Path) -> Vec<CutOff> {
+pub fn cut_off(state_dir: &Path) -> Vec<InterruptedRun> {
     let plans = listed(state_dir).unwrap_or_default();
-    let mut found: Vec<CutOff> =
+    let mut found: Vec<InterruptedRun> =
         plans.iter().filter_map(|path| keep::plan_of(path)).filter_map(|id| examine(state_dir, id)).collect();
     found.sort_by_key(|one| one.began);
     found
@@ -54,7 +54,7 @@ pub fn give_up(state_dir: &Path, id: &str) -> Result<(), PlanError> {
     keep::end(state_dir, id)
 }
 
-fn examine(state_dir: &Path, id: &str) -> Option<CutOff> {
+fn examine(state_dir: &Path, id: &str) -> Option<InterruptedRun> {
     let path = open_journal(state_dir, id);
     let records = journal::read(&path).ok()?.records;
     let past = Past::read(&records, id, &path).ok().filter(|past| !past.steps.is_empty())?;
@@ -63,7 +63,7 @@ fn examine(state_dir: &Path, id: &str) -> Option<CutOff> {
         return None;
     }
     let plan = Plan::read(&directory(state_dir).join(format!("{id}.json"))).ok()?;
-    Some(CutOff {
+    Some(InterruptedRun {
         plan: id.to_owned(),
         name: plan.content.name,
         run: past.run,

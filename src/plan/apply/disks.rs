@@ -173,9 +173,8 @@ fn is_still(
              another disk now; {anew}"
         ));
     }
-    let (was, is) = (&begun.identity, own);
-    let same = was.wwn == is.wwn && was.serial == is.serial && was.model == is.model;
-    if same && (!is_path_alone || was.path == is.path) {
+    let was = &begun.identity;
+    if was.is_unchanged(own) && (!is_path_alone || was.path == own.path) {
         Ok(())
     } else {
         Err(format!("it is not the disk that this run began to overwrite ({was}); {anew}"))

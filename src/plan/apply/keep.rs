@@ -63,7 +63,7 @@ pub fn prune_runs(state_dir: &Path, name: &str) -> Result<(), PlanError> {
 
 /// The only part of a built plan that is read here.
 #[derive(Deserialize)]
-struct Called {
+struct PlanName {
     content: CalledContent,
 }
 
@@ -100,7 +100,7 @@ pub fn prune_plans(state_dir: &Path, name: &str) -> Result<Vec<String>, PlanErro
 }
 
 fn called(path: &Path) -> Option<String> {
-    let called: Called = serde_json::from_slice(&read_bounded(path, PLAN_MAX_BYTES).ok()?).ok()?;
+    let called: PlanName = serde_json::from_slice(&read_bounded(path, PLAN_MAX_BYTES).ok()?).ok()?;
     Some(called.content.name)
 }
 

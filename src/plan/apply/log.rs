@@ -57,7 +57,7 @@ pub enum Line {
     Done {
         step: String,
         /// Whether the step was done now, earlier, or by hand.
-        how: How,
+        how: Completion,
         /// Execution time in seconds.
         seconds: f64,
         #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -90,7 +90,7 @@ pub struct BegunDisk {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum How {
+pub enum Completion {
     Now,
     /// The step's check showed that it was already done.
     Already,
@@ -101,7 +101,7 @@ pub enum How {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Known {
     /// How the step was completed, and its duration in seconds.
-    pub done: Option<(How, f64)>,
+    pub done: Option<(Completion, f64)>,
     /// Whether the step was started but has no recorded result.
     pub in_doubt: bool,
     pub attempts: u32,
@@ -246,7 +246,7 @@ mod tests {
             Line::Begin { plan: "p".into(), run: "r".into(), tool: "0".into(), once: None },
             Line::Intent { step: step(), attempt: 1 },
             Line::Failed { step: step(), attempt: 1, seconds: 0.0, why: "mounted at /x".into() },
-            Line::Done { step: step(), how: How::Assumed, seconds: 0.0, observation: None },
+            Line::Done { step: step(), how: Completion::Assumed, seconds: 0.0, observation: None },
         ];
         let (mut journal, _) = open(&path, "p").unwrap();
         for line in &lines {

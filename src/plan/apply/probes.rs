@@ -17,7 +17,7 @@ use crate::filter::Patterns;
 use crate::plan::apply::Context;
 use crate::plan::apply::commands::Runner;
 use crate::plan::apply::sandbox::Confinement;
-use crate::plan::apply::schedule::StepError;
+use crate::plan::error::StepError;
 use crate::plan::files::{below, reading};
 use crate::plan::probe::{Compared, Probe, Verify};
 use crate::repo::snapshot::Snapshot;

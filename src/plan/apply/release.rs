@@ -6,8 +6,9 @@ use std::time::{Duration, Instant};
 
 use crate::plan::apply::act::{Shared, lock};
 use crate::plan::apply::commands::Runner;
-use crate::plan::apply::schedule::{Progress, StepError, is_volatile};
+use crate::plan::apply::schedule::{Progress, is_volatile};
 use crate::plan::artefact::Work;
+use crate::plan::error::StepError;
 use crate::sys::disk;
 use crate::system::action::CommandLine;
 

@@ -20,7 +20,7 @@ use crate::plan::error::PlanError;
 use crate::sys::disk::disks;
 use crate::sys::mounts::Mounts;
 use crate::sys::process;
-use crate::sys::target::Target as Beneath;
+use crate::sys::target::Target as TargetRoot;
 use crate::system::action::{Action, CommandLine, Stage};
 
 /// The component whose steps create a sandbox.
@@ -226,10 +226,10 @@ fn remove_directory(root: &Path, keep: bool) -> io::Result<()> {
         return Err(io::Error::other("it is the root directory"));
     };
     if !keep {
-        let parent = Beneath::open(parent).map_err(other)?;
+        let parent = TargetRoot::open(parent).map_err(other)?;
         return parent.root().remove_tree(name.as_encoded_bytes()).map_err(other);
     }
-    let directory = Beneath::open(root).map_err(other)?;
+    let directory = TargetRoot::open(root).map_err(other)?;
     for entry in std::fs::read_dir(root)? {
         directory.root().remove_tree(entry?.file_name().as_encoded_bytes()).map_err(other)?;
     }

@@ -9,12 +9,11 @@ use std::sync::mpsc::{self, Sender};
 use std::thread::{self, Scope};
 use std::time::{Duration, Instant};
 
-use crate::base::error_kind::chain;
 use crate::plan::apply::Context;
 use crate::plan::apply::act::{Acted, Shared};
-use crate::plan::apply::log::{How, Known, Line};
+use crate::plan::apply::log::{Completion, Known, Line};
 use crate::plan::artefact::{Step, Work};
-use crate::plan::error::PlanError;
+use crate::plan::error::{PlanError, StepError};
 use crate::plan::file::model::OnFailure;
 use crate::plan::predict::Observation;
 
@@ -23,38 +22,11 @@ const POLL: Duration = Duration::from_millis(50);
 
 #[derive(Clone, Debug, PartialEq)]
 pub enum Ending {
-    Done(How),
+    Done(Completion),
     Failed(String),
     Waiting(String),
     /// The step did not run, because a dependency is not done or the run was halted.
     Skipped(String),
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum StepError {
-    Failed {
-        why: String,
-        /// Whether the failure needs user intervention.
-        needs_person: bool,
-    },
-    Interrupted,
-}
-
-impl<E: std::error::Error> From<E> for StepError {
-    fn from(error: E) -> Self {
-        StepError::failed(chain(&error))
-    }
-}
-
-impl StepError {
-    pub fn failed(why: String) -> Self {
-        StepError::Failed { why, needs_person: false }
-    }
-
-    /// An error for a step that is waiting for the user; `why` says what they must do.
-    pub fn waiting(why: String) -> Self {
-        StepError::Failed { why, needs_person: true }
-    }
 }
 
 #[derive(Debug, Default)]

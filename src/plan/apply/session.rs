@@ -9,7 +9,7 @@ use crate::base::error_kind::chain;
 use crate::base::hex;
 use crate::plan::apply::act::{Shared, lock};
 use crate::plan::apply::begin::{done_before, place_is_free, run_id};
-use crate::plan::apply::log::{self, How, Known, Line, Past};
+use crate::plan::apply::log::{self, Completion, Known, Line, Past};
 use crate::plan::apply::record::{Outcome, RunRecord, SCHEMA, StepRecord};
 use crate::plan::apply::sandbox::{self, Confinement, Removal};
 use crate::plan::apply::schedule::{Ending, Progress, Schedule, is_done, is_volatile};
@@ -165,9 +165,14 @@ impl<'a> Session<'a> {
             if is_done(&self.progress, &id) {
                 continue;
             }
-            self.note(&Line::Done { step: id.clone(), how: How::Assumed, seconds: 0.0, observation: None })?;
+            self.note(&Line::Done {
+                step: id.clone(),
+                how: Completion::Assumed,
+                seconds: 0.0,
+                observation: None,
+            })?;
             let known = self.progress.known.entry(id).or_default();
-            (known.done, known.in_doubt) = (Some((How::Assumed, 0.0)), false);
+            (known.done, known.in_doubt) = (Some((Completion::Assumed, 0.0)), false);
         }
         Ok(())
     }
@@ -436,9 +441,9 @@ impl<'a> Session<'a> {
         let nothing = Known::default();
         let known = self.progress.known.get(&step.id).unwrap_or(&nothing);
         let (state, why) = match (&known.done, self.progress.endings.get(&step.id)) {
-            (Some((How::Now, _)), _) => ("done", None),
-            (Some((How::Already, _)), _) => ("already", None),
-            (Some((How::Assumed, _)), _) => ("assumed", None),
+            (Some((Completion::Now, _)), _) => ("done", None),
+            (Some((Completion::Already, _)), _) => ("already", None),
+            (Some((Completion::Assumed, _)), _) => ("assumed", None),
             (None, Some(Ending::Failed(why))) => ("failed", Some(why.clone())),
             (None, Some(Ending::Waiting(why))) => ("waiting", Some(why.clone())),
             (None, Some(Ending::Skipped(why))) => ("skipped", Some(why.clone())),

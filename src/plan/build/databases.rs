@@ -12,7 +12,7 @@ use crate::base::monitor::Event;
 use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::plan::artefact::Step;
-use crate::plan::build::steps::Making;
+use crate::plan::build::steps::ComponentContext;
 use crate::plan::build::{Context, look};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{OnFailure, TargetKind};
@@ -36,7 +36,7 @@ const MYSQL_PORT: u16 = 3306;
 /// The steps of a `databases` component, one for each selected dump. Servers to start go into `servers`.
 pub fn steps(
     context: &Context<'_>,
-    making: &Making<'_>,
+    making: &ComponentContext<'_>,
     snapshot: &Snapshot,
     servers: &mut Vec<Throwaway>,
 ) -> Result<Vec<Step>, PlanError> {
@@ -87,7 +87,7 @@ pub fn steps(
 
 /// The server to start for `dump`, if it needs one in a sandbox.
 fn server(
-    making: &Making<'_>,
+    making: &ComponentContext<'_>,
     dump: &Attachment,
     others: &[Throwaway],
 ) -> Result<Option<Throwaway>, PlanError> {
@@ -134,7 +134,7 @@ fn server(
 }
 
 /// Why there is no server for `dump`, and what to do about it.
-fn no_server(making: &Making<'_>, dump: &Attachment, engine: Engine) -> String {
+fn no_server(making: &ComponentContext<'_>, dump: &Attachment, engine: Engine) -> String {
     let version = dump.version.as_deref().unwrap_or("an unknown version");
     let (program, which) = match engine {
         Engine::Postgres => ("postgres, initdb and pg_ctl", "of that version or a newer one"),
@@ -152,7 +152,7 @@ fn no_server(making: &Making<'_>, dump: &Attachment, engine: Engine) -> String {
 }
 
 /// The destination of `dump` on this target, if no server is started for it.
-fn target(making: &Making<'_>, dump: &Attachment, replace: bool) -> Result<Target, PlanError> {
+fn target(making: &ComponentContext<'_>, dump: &Attachment, replace: bool) -> Result<Target, PlanError> {
     let target = Target { replace, ..Target::default() };
     let kind = making.file.target.kind;
     let path =
@@ -181,7 +181,7 @@ fn target(making: &Making<'_>, dump: &Attachment, replace: bool) -> Result<Targe
 /// The manifest used to verify a loaded dump; `None` if it is absent or damaged.
 fn manifest_of(
     context: &Context<'_>,
-    making: &Making<'_>,
+    making: &ComponentContext<'_>,
     snapshot: &Snapshot,
     dump: &Attachment,
 ) -> Result<Option<Manifest>, PlanError> {

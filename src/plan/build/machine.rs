@@ -11,7 +11,7 @@ use crate::browse::path::SnapPath;
 use crate::plan::apply::disks;
 use crate::plan::artefact::{Disk, DiskFound, Step, Target, Work};
 use crate::plan::build::Context;
-use crate::plan::build::steps::Making;
+use crate::plan::build::steps::ComponentContext;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{Component, DiskFile, DiskName, PlanFile, TargetKind};
 use crate::plan::files::reading;
@@ -174,7 +174,12 @@ impl Machine {
     }
 
     /// The steps of a component that consists of actions.
-    pub fn steps(&self, making: &Making<'_>, stage: Stage, others: &[Step]) -> Result<Vec<Step>, PlanError> {
+    pub fn steps(
+        &self,
+        making: &ComponentContext<'_>,
+        stage: Stage,
+        others: &[Step],
+    ) -> Result<Vec<Step>, PlanError> {
         let own: Vec<&Action> = self.actions.iter().filter(|action| action.stage == stage).collect();
         let of_component = |id: &str| {
             others.iter().find(|step| matches!(&step.work, Work::Action(action) if action.id == id))
@@ -211,7 +216,7 @@ impl Machine {
     }
 
     /// The steps that pull the images of captured containers, each by its digest.
-    pub fn containers(&self, making: &Making<'_>) -> Result<Vec<Step>, PlanError> {
+    pub fn containers(&self, making: &ComponentContext<'_>) -> Result<Vec<Step>, PlanError> {
         let Some(state) = &self.state else {
             return Err(making.fault("the snapshot has no system state, so its containers are unknown"));
         };
@@ -337,7 +342,7 @@ fn word_of(stage: Stage) -> &'static str {
     }
 }
 
-fn images(making: &Making<'_>, engine: &Engine) -> Vec<Step> {
+fn images(making: &ComponentContext<'_>, engine: &Engine) -> Vec<Step> {
     let component = making.component;
     let program = component.method.clone().unwrap_or_else(|| engine.name.clone());
     let mut seen = BTreeSet::new();

@@ -21,7 +21,7 @@ use crate::browse::choosing;
 use crate::plan::apply::sandbox;
 use crate::plan::artefact::{Content, Expectations, Image, Part, Pinned, Plan, Reads, Step, Target, Work};
 use crate::plan::build::machine::Machine;
-use crate::plan::build::steps::Making;
+use crate::plan::build::steps::ComponentContext;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{Component, OnFailure, PlanFile, TargetKind, Words};
 use crate::plan::files;
@@ -86,7 +86,8 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
         let snapshot = &snapshots[&spec_of(file, component)];
         let mut after: Vec<String> = graph::ends_of(&steps, sandbox::COMPONENT);
         after.extend(graph::awaited(&steps, &needs, name));
-        let making = Making { file, root: &target.root, name, component, snapshot: snapshot.id, after };
+        let making =
+            ComponentContext { file, root: &target.root, name, component, snapshot: snapshot.id, after };
         let mut made = make(context, &making, snapshot, (&machine, &mut servers), &steps)?;
         for step in &mut made {
             shortfalls.extend(measured(context, step, &making, snapshot, &steps)?);
@@ -239,7 +240,7 @@ fn cleanup(file: &PlanFile) -> Vec<(Option<String>, CommandLine)> {
 /// The steps that restore one component. Servers that the run starts are added to `servers`.
 fn make(
     context: &Context<'_>,
-    making: &Making<'_>,
+    making: &ComponentContext<'_>,
     snapshot: &Snapshot,
     (machine, servers): (&Machine, &mut Vec<Throwaway>),
     others: &[Step],
@@ -280,7 +281,7 @@ impl Shortfall {
 fn measured(
     context: &Context<'_>,
     step: &mut Step,
-    making: &Making<'_>,
+    making: &ComponentContext<'_>,
     snapshot: &Snapshot,
     earlier: &[Step],
 ) -> Result<Option<Shortfall>, PlanError> {

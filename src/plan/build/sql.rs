@@ -1,6 +1,6 @@
 //! Turns a verification query into a database client command.
 
-use crate::plan::build::steps::Making;
+use crate::plan::build::steps::ComponentContext;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{TargetKind, VerifyFile, Words};
 use crate::plan::files::below;
@@ -10,7 +10,11 @@ use crate::system::database::spec::Engine;
 use crate::system::database::throwaway::Throwaway;
 
 /// The probe for `verify`. `servers` lists the temporary servers that the run starts.
-pub fn probe(making: &Making<'_>, verify: &VerifyFile, servers: &[Throwaway]) -> Result<Probe, PlanError> {
+pub fn probe(
+    making: &ComponentContext<'_>,
+    verify: &VerifyFile,
+    servers: &[Throwaway],
+) -> Result<Probe, PlanError> {
     let lacks = |key: &str| making.fault(format!("a verification lacks the key `{key}`"));
     let engine = verify.engine.as_deref().ok_or_else(|| lacks("engine"))?;
     let query = verify.query.as_deref().ok_or_else(|| lacks("query"))?;
@@ -30,7 +34,7 @@ fn is_engine(server: &Throwaway, word: &str) -> bool {
 
 /// The temporary server that a query should go to, if any.
 fn server<'s>(
-    making: &Making<'_>,
+    making: &ComponentContext<'_>,
     verify: &VerifyFile,
     engine: &str,
     servers: &'s [Throwaway],
@@ -69,7 +73,7 @@ fn server<'s>(
 
 /// The client command for `server`. Without one, it connects to `host` or the machine's own server.
 fn client(
-    making: &Making<'_>,
+    making: &ComponentContext<'_>,
     verify: &VerifyFile,
     engine: &str,
     query: &str,
@@ -110,7 +114,7 @@ fn client(
     CommandLine { user: account, ..making.line(&Words(words), server.is_none() && verify.inside) }
 }
 
-fn sqlite(making: &Making<'_>, verify: &VerifyFile, query: &str) -> Result<CommandLine, PlanError> {
+fn sqlite(making: &ComponentContext<'_>, verify: &VerifyFile, query: &str) -> Result<CommandLine, PlanError> {
     let file = verify.database.as_deref().ok_or_else(|| {
         making.fault("a verification of SQLite lacks the key `database`: the file below the root")
     })?;

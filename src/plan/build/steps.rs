@@ -19,7 +19,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(5);
 const ATTACHMENTS: &str = "/.lifeboat";
 
 /// Values that all steps of one component share.
-pub struct Making<'a> {
+pub struct ComponentContext<'a> {
     pub file: &'a PlanFile,
     pub root: &'a str,
     pub name: &'a str,
@@ -29,7 +29,7 @@ pub struct Making<'a> {
     pub after: Vec<String>,
 }
 
-impl Making<'_> {
+impl ComponentContext<'_> {
     pub fn step(&self, what: &str, title: String, work: Work, needs: Vec<String>) -> Step {
         let (file, component) = (self.file, self.component);
         let on_failure = component.on_failure.or(file.on_failure).unwrap_or_default();

@@ -10,8 +10,8 @@ use crate::runbook::engine::scope::Scope;
 use crate::runbook::error::RunbookError;
 use crate::runbook::expr::Template;
 use crate::runbook::model::{
-    Action, Asking, Backup, Condition, Database, Drill, HttpCall, OnFailure, OnTimeout, Program, Rescue,
-    Restore, Runbook, Setting, Step, Wait, What,
+    Action, Asking, Backup, Condition, Database, Drill, Executable, HttpCall, OnFailure, OnTimeout, Program,
+    Rescue, Restore, Runbook, Setting, Step, Wait,
 };
 use crate::runbook::order::order;
 use crate::runbook::record::{Header, Mode};
@@ -186,12 +186,12 @@ fn waiting(step: &Step, asking: &Asking, values: &Value) -> Vec<String> {
 fn program(program: &Program, values: &Value) -> Vec<String> {
     let mut lines = Vec::new();
     match &program.what {
-        What::Arguments(arguments) => {
+        Executable::Arguments(arguments) => {
             let mut words = arguments.iter().map(|word| word.preview(values));
             let name = words.next().unwrap_or_default();
             lines.push(format!("run {}", Invocation::new(name, words).display()));
         }
-        What::Script { text, shell } => {
+        Executable::Script { text, shell } => {
             lines.push(format!("run a script by {shell}:"));
             lines.extend(text.trim_end().lines().map(|line| format!("  {line}")));
         }
@@ -217,12 +217,12 @@ fn call(call: &HttpCall, values: &Value) -> String {
 pub fn condition_text(condition: &Condition, values: &Value) -> String {
     match condition {
         Condition::Program(one) => match &one.what {
-            What::Arguments(_) => {
+            Executable::Arguments(_) => {
                 let lines = program(one, values);
                 let words = lines.first().map_or("", |line| line.trim_start_matches("run "));
                 format!("`{words}` succeeds")
             }
-            What::Script { text, .. } => match text.trim().lines().collect::<Vec<_>>().as_slice() {
+            Executable::Script { text, .. } => match text.trim().lines().collect::<Vec<_>>().as_slice() {
                 [line] => format!("the script `{line}` succeeds"),
                 lines => format!("a script of {} lines succeeds", lines.len()),
             },

@@ -28,7 +28,7 @@ use crate::runbook::error::RunbookError;
 use crate::runbook::model::{Action, Nested, OnFailure, Runbook, Step};
 use crate::runbook::order::order;
 use crate::runbook::read;
-use crate::runbook::record::{Deed, Record, RunEnd, StepEnd};
+use crate::runbook::record::{OperatorAction, Record, RunEnd, StepEnd};
 use crate::runbook::services::{Services, Watcher};
 use crate::runbook::state::{Progress, RunState};
 use crate::sys::file::remove_if_present;
@@ -322,7 +322,7 @@ impl Engine<'_> {
                 remove_if_present(&file)?;
                 continue;
             }
-            let is_abort = answer.deed == Deed::Abort;
+            let is_abort = answer.deed == OperatorAction::Abort;
             let record = match self.log.with(|state| judge(state, &answer)) {
                 Ok(()) => Record::Answered { answer },
                 Err(why) => Record::Ignored { answer, why },

@@ -11,8 +11,8 @@ use crate::runbook::engine::{Engine, Flow, INBOX_EVERY};
 use crate::runbook::error::RunbookError;
 use crate::runbook::expr::Template;
 use crate::runbook::model::{Action, Asking, Drill, EvidenceForm, OnTimeout, Step};
-use crate::runbook::record::{Answer, Ask, AskKind, Deed, Mode, Record, StepEnd};
-use crate::runbook::services::{Asks, Delivery, Message};
+use crate::runbook::record::{Answer, Ask, AskKind, Mode, OperatorAction, Record, StepEnd};
+use crate::runbook::services::{Delivery, Message, OpenQuestion};
 use crate::runbook::state::{Asked, between};
 
 impl Engine<'_> {
@@ -151,7 +151,7 @@ impl Engine<'_> {
     }
 
     /// Describes the question of `step`, for inclusion in a message.
-    pub fn asks(&self, step: &Step, path: &str) -> Asks {
+    pub fn asks(&self, step: &Step, path: &str) -> OpenQuestion {
         let options = match &step.action {
             Action::Choice(choice) => choice.options.clone(),
             _ => Vec::new(),
@@ -160,7 +160,7 @@ impl Engine<'_> {
             Action::Manual(manual) => manual.evidence,
             _ => EvidenceForm::None,
         };
-        Asks {
+        OpenQuestion {
             evidence,
             run: self.log.with(|state| state.header.run.clone()),
             step: path.to_owned(),
@@ -228,9 +228,9 @@ pub fn ask(step: &Step, asking: &Asking, values: &Value) -> Result<Ask, String> 
 
 /// The step's result, if the answers so far are enough to decide it.
 fn answered(asked: &Asked) -> Option<Done> {
-    let with = |deed: Deed| asked.answers.iter().filter(move |answer| answer.deed == deed);
+    let with = |deed: OperatorAction| asked.answers.iter().filter(move |answer| answer.deed == deed);
     let told = |answer: &Answer| answer.note.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
-    let refused = with(Deed::Refuse).chain(with(Deed::Fail)).next();
+    let refused = with(OperatorAction::Refuse).chain(with(OperatorAction::Fail)).next();
     if let Some(answer) = refused {
         return Some(Done::Badly {
             error: format!("{} {}{}", answer.by, answer.deed.past(), told(answer)),
@@ -241,25 +241,27 @@ fn answered(asked: &Asked) -> Option<Done> {
     }
     match asked.ask.kind {
         AskKind::Approval => {
-            let names: Vec<&str> = with(Deed::Approve).map(|answer| answer.by.as_str()).collect();
+            let names: Vec<&str> = with(OperatorAction::Approve).map(|answer| answer.by.as_str()).collect();
             (names.len() >= asked.ask.quorum as usize).then(|| Done::Well {
                 output: json!(names),
                 status: None,
                 by: Some(names.join(", ")),
             })
         }
-        AskKind::Choice => with(Deed::Choose).next().map(|answer| Done::Well {
+        AskKind::Choice => with(OperatorAction::Choose).next().map(|answer| Done::Well {
             output: json!(answer.value),
             status: None,
             by: Some(answer.by.clone()),
         }),
-        AskKind::Manual | AskKind::Acknowledgement => with(Deed::Ack).next().map(|answer| Done::Well {
-            output: match &answer.file {
-                Some(file) => json!(file),
-                None => json!(answer.note),
-            },
-            status: None,
-            by: Some(answer.by.clone()),
-        }),
+        AskKind::Manual | AskKind::Acknowledgement => {
+            with(OperatorAction::Ack).next().map(|answer| Done::Well {
+                output: match &answer.file {
+                    Some(file) => json!(file),
+                    None => json!(answer.note),
+                },
+                status: None,
+                by: Some(answer.by.clone()),
+            })
+        }
     }
 }

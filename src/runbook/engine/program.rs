@@ -10,7 +10,7 @@ use crate::base::monitor::Interrupt;
 use crate::base::secret::SecretText;
 use crate::runbook::engine::scope::Scope;
 use crate::runbook::expr::Template;
-use crate::runbook::model::{Named, Program, Setting, What};
+use crate::runbook::model::{Executable, Named, Program, Setting};
 use crate::runbook::services::Services;
 use crate::sys::command::{Finished, Input, Invocation};
 use crate::sys::meta::owners::Owners;
@@ -44,8 +44,8 @@ pub fn prepare(
 ) -> Result<Prepared, String> {
     let fill = |template: &Template| template.render(values);
     let mut invocation = match &program.what {
-        What::Script { text, shell } => Invocation::new(shell, ["-c", text]),
-        What::Arguments(arguments) => {
+        Executable::Script { text, shell } => Invocation::new(shell, ["-c", text]),
+        Executable::Arguments(arguments) => {
             let words = arguments.iter().map(fill).collect::<Result<Vec<String>, String>>()?;
             let mut words = words.into_iter();
             let program = words.next().filter(|word| !word.is_empty()).ok_or("its program has no name")?;

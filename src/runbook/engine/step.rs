@@ -12,7 +12,7 @@ use crate::runbook::engine::scope::Scope;
 use crate::runbook::engine::{Engine, Flow, is_composite};
 use crate::runbook::error::RunbookError;
 use crate::runbook::model::{Action, Drill, OnFailure, Step};
-use crate::runbook::record::{Answer, Deed, Mode, Record, StepEnd};
+use crate::runbook::record::{Answer, Mode, OperatorAction, Record, StepEnd};
 use crate::runbook::state::{Progress, SKIPPED_IN_DRILL, StepState};
 
 /// How long to wait for a program that is still running after its run was interrupted.
@@ -81,7 +81,7 @@ impl Engine<'_> {
             // A resumed run tries the step again, unless somebody has done it by hand.
             Some(Progress::Ended(StepEnd::Failed)) if retries => {
                 match self.log.with(|state| state.decisions.get(&path).cloned()) {
-                    Some(told) if told.deed == Deed::Done => {
+                    Some(told) if told.deed == OperatorAction::Done => {
                         return self.take_for_done(&path, "a person", Some(&told));
                     }
                     _ => attempts = 0,
@@ -237,7 +237,7 @@ impl Engine<'_> {
             self.log.write(Record::Settled { step: path.to_owned(), done, how: how.to_owned() })
         };
         match self.log.with(|state| state.decisions.get(path).cloned()) {
-            Some(told) if told.deed == Deed::Done => {
+            Some(told) if told.deed == OperatorAction::Done => {
                 self.take_for_done(path, "a person", Some(&told))?;
                 return Ok(Settled::Done);
             }

@@ -16,7 +16,7 @@ use crate::notify::model::SecretSource;
 use crate::runbook::answer::leave;
 use crate::runbook::error::RunbookError;
 use crate::runbook::lint::{Context as LintContext, has_errors, lint};
-use crate::runbook::record::{Answer, Deed, Entry, Header, Mode, Record, RunEnd, SCHEMA, StepEnd};
+use crate::runbook::record::{Answer, Entry, Header, Mode, OperatorAction, Record, RunEnd, SCHEMA, StepEnd};
 use crate::runbook::runs::Runs;
 use crate::runbook::services::{Delivery, Message, Services, Watcher};
 use crate::runbook::state::{Progress, RunState};
@@ -39,11 +39,11 @@ impl Watcher for Blind {
 }
 
 #[derive(Default)]
-struct TestHands {
+struct TestServices {
     told: Mutex<Vec<Message>>,
 }
 
-impl Services for TestHands {
+impl Services for TestServices {
     fn notify(&self, message: &Message) -> Result<Delivery, String> {
         if message.to.iter().any(|to| to == "nobody") {
             return Err("there is no such contact".into());
@@ -83,13 +83,13 @@ impl Watcher for Crashing {
 struct World {
     dir: tempfile::TempDir,
     runs: Runs,
-    services: TestHands,
+    services: TestServices,
 }
 
 impl World {
     fn new() -> Self {
         let dir = tempfile::tempdir().unwrap();
-        Self { runs: Runs::of(dir.path()), dir, services: TestHands::default() }
+        Self { runs: Runs::of(dir.path()), dir, services: TestServices::default() }
     }
 
     fn path(&self, name: &str) -> String {
@@ -158,7 +158,7 @@ impl World {
         self.go_on("r-1", &Blind, false)
     }
 
-    fn say(&self, step: &str, deed: Deed, by: &str, change: impl FnOnce(&mut Answer)) {
+    fn say(&self, step: &str, deed: OperatorAction, by: &str, change: impl FnOnce(&mut Answer)) {
         let mut answer = Answer::new(step, deed, by, "command", SystemClock.now());
         change(&mut answer);
         leave(&self.runs.inbox("r-1"), &answer).unwrap();
@@ -236,7 +236,7 @@ fn a_failed_step_can_be_taken_for_done_by_hand() {
     let body =
         "[[step]]\nid = \"bad\"\nkind = \"command\"\nrun = [\"false\"]\n".to_owned() + &mark("next", "");
     assert_eq!(world.run(&body).0, Reached::Halt);
-    world.say("bad", Deed::Done, "olga", |_| {});
+    world.say("bad", OperatorAction::Done, "olga", |_| {});
     assert_eq!(world.again().0, Reached::End(RunEnd::Done));
     assert_eq!(world.effects(), ["next"]);
 }
@@ -348,7 +348,7 @@ fn an_abort_ends_what_runs_and_the_run() {
         while world.runs.read(&run).unwrap().state.steps.is_empty() {
             std::thread::yield_now();
         }
-        world.say("", Deed::Abort, "ann", |answer| answer.note = Some("false alarm".into()));
+        world.say("", OperatorAction::Abort, "ann", |answer| answer.note = Some("false alarm".into()));
         running.join().unwrap()
     });
     assert_eq!(reached, Reached::End(RunEnd::Aborted));

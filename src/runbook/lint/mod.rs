@@ -5,7 +5,7 @@ mod secrets;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::runbook::model::{Action, OnTimeout, Runbook, Step, Wait, What};
+use crate::runbook::model::{Action, Executable, OnTimeout, Runbook, Step, Wait};
 use crate::runbook::order::order;
 use crate::runbook::read;
 use crate::schema::mistake::{Mistake, in_order};
@@ -185,11 +185,11 @@ fn strangers(runbook: &Runbook, step: &Step, context: &Context) -> Vec<Mistake> 
 }
 
 /// Finds templates in shell commands, which would risk injection, or in scripts, which never expand them.
-fn pasting(step: &Step, what: &What) -> Option<Mistake> {
+fn pasting(step: &Step, what: &Executable) -> Option<Mistake> {
     let advice =
         "variables: scripts see inputs as \"$INPUT_NAME\", variables as \"$VAR_NAME\", and `environment`";
     match what {
-        What::Arguments(arguments) => {
+        Executable::Arguments(arguments) => {
             let shell = arguments.first()?.text.rsplit('/').next().unwrap_or_default().to_owned();
             let is_shell = ["sh", "bash", "dash", "zsh", "ksh", "ash"].contains(&shell.as_str());
             let is_script = arguments.iter().any(|word| word.text == "-c");
@@ -200,7 +200,7 @@ fn pasting(step: &Step, what: &What) -> Option<Mistake> {
                 Mistake::at(filled.span.clone(), text).expected(advice)
             })
         }
-        What::Script { text, .. } => {
+        Executable::Script { text, .. } => {
             let roots = ["inputs.", "vars.", "steps.", "run."];
             let is_filled = text.split("{{").skip(1).any(|part| {
                 let part = part.trim_start();

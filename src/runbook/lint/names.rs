@@ -5,7 +5,7 @@ use std::ops::Range;
 
 use crate::runbook::expr::{Expression, Reference, Template};
 use crate::runbook::model::{
-    Action, Condition, Drill, HttpCall, Named, Program, Runbook, Setting, Step, Wait, What,
+    Action, Condition, Drill, Executable, HttpCall, Named, Program, Runbook, Setting, Step, Wait,
 };
 use crate::runbook::order::order;
 use crate::schema::mistake::Mistake;
@@ -63,7 +63,7 @@ pub fn check(runbook: &Runbook) -> Vec<Mistake> {
     let has_scripts = runbook
         .all_steps()
         .into_iter()
-        .any(|step| programs(step).iter().any(|program| matches!(program.what, What::Script { .. })));
+        .any(|step| programs(step).iter().any(|program| matches!(program.what, Executable::Script { .. })));
     if !has_scripts {
         findings.extend(unused(runbook, &used));
     }
@@ -276,7 +276,7 @@ fn sources(step: &Step) -> Vec<Source<'_>> {
     for program in programs(step) {
         let optional = [&program.directory, &program.user, &program.group, &program.stdin];
         templates.extend(optional.into_iter().flatten());
-        if let What::Arguments(arguments) = &program.what {
+        if let Executable::Arguments(arguments) = &program.what {
             templates.extend(arguments);
         }
     }

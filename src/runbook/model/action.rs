@@ -147,7 +147,7 @@ pub enum OutputForm {
 
 #[derive(Clone, Debug)]
 pub struct Program {
-    pub what: What,
+    pub what: Executable,
     /// Additional environment variables, besides the runbook's inputs and variables.
     pub environment: Vec<Named<Setting>>,
     /// The working directory; defaults to lifeboat's own.
@@ -163,7 +163,7 @@ pub struct Program {
 
 /// A program with arguments, or a script.
 #[derive(Clone, Debug)]
-pub enum What {
+pub enum Executable {
     /// A program and its arguments; no shell is involved.
     Arguments(Vec<Template>),
     /// A shell script. Values are passed as environment variables, never interpolated.

@@ -16,9 +16,9 @@ use crate::notify::model::SecretSource;
 use crate::runbook::expr::{Expression, Template};
 
 pub use crate::runbook::model::action::{
-    Action, Approval, Asking, Backup, Choice, Command, Condition, Database, EvidenceForm, Http, HttpCall,
-    Manual, Nested, Notify, OnTimeout, OutputForm, Plan, Program, Rehearsal, Rescue, Restore, Setting, Wait,
-    What,
+    Action, Approval, Asking, Backup, Choice, Command, Condition, Database, EvidenceForm, Executable, Http,
+    HttpCall, Manual, Nested, Notify, OnTimeout, OutputForm, Plan, Program, Rehearsal, Rescue, Restore,
+    Setting, Wait,
 };
 
 /// The required value of a runbook's `schema` key.

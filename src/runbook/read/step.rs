@@ -7,9 +7,9 @@ use toml::de::DeValue;
 use crate::notify::event::Severity;
 use crate::runbook::expr::Template;
 use crate::runbook::model::{
-    Action, Approval, Asking, Backup, Choice, Command, Condition, Database, Drill, EvidenceForm, Http,
-    HttpCall, Manual, Named, Nested, Notify, OnFailure, OnTimeout, OutputForm, Phase, Plan, Program,
-    Rehearsal, Rescue, Restore, Retry, Setting, Step, Wait, What,
+    Action, Approval, Asking, Backup, Choice, Command, Condition, Database, Drill, EvidenceForm, Executable,
+    Http, HttpCall, Manual, Named, Nested, Notify, OnFailure, OnTimeout, OutputForm, Phase, Plan, Program,
+    Rehearsal, Rescue, Restore, Retry, Setting, Step, Wait,
 };
 use crate::runbook::read::reader::{Table, entry_template};
 use crate::runbook::read::templates;
@@ -25,9 +25,9 @@ const EVERY: Duration = Duration::from_secs(5);
 type Mistakes<'m> = &'m mut Vec<Mistake>;
 
 /// Parses the `[[step]]` tables in `around`. `phase` is the default for the first step.
-pub fn steps(around: &Table<'_, '_>, mut phase: Phase, depth: u32, mistakes: Mistakes<'_>) -> Vec<Step> {
+pub fn steps(parent: &Table<'_, '_>, mut phase: Phase, depth: u32, mistakes: Mistakes<'_>) -> Vec<Step> {
     let mut steps = Vec::new();
-    for (table, span) in listed(around.get("step")) {
+    for (table, span) in listed(parent.get("step")) {
         let table = Table { table, span, what: String::new() };
         if let Some(step) = step(table, phase, depth, mistakes) {
             phase = step.phase;
@@ -250,8 +250,10 @@ fn http(table: &Table<'_, '_>, url: Template) -> HttpCall {
 fn program(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Option<Program> {
     let arguments = table.templates("run");
     let what = match (arguments.is_empty(), table.word("script")) {
-        (false, None) => What::Arguments(arguments),
-        (true, Some(text)) => What::Script { text, shell: table.word("shell").unwrap_or("/bin/sh".into()) },
+        (false, None) => Executable::Arguments(arguments),
+        (true, Some(text)) => {
+            Executable::Script { text, shell: table.word("shell").unwrap_or("/bin/sh".into()) }
+        }
         _ => {
             let message = format!("{} needs either `run` or `script`", table.what);
             mistakes.push(Mistake::at(table.span.clone(), message));

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::backup::prepare::Resolved;
 use crate::backup::report::{BackupReport, DryRunEntry};
-use crate::backup::run::{self, Context as BackupContext};
+use crate::backup::{Context as BackupContext, run};
 use crate::base::role::Role;
 use crate::cli::commands::backup::task::Task;
 use crate::cli::context::Context;
@@ -99,7 +99,7 @@ pub fn dry_run(context: &Context, task: &Task<'_>, resolved: Resolved) -> Comman
     let interrupt = context.interrupt()?;
     let repository = opening::repository(context, task.job.map(|(_, job)| job), Role::Writer)?;
     let progress = context.output.progress();
-    let around = BackupContext { monitor: &progress, interrupt, clock: &SystemClock };
+    let engine = BackupContext { monitor: &progress, interrupt, clock: &SystemClock };
     let json = context.output.json;
     let mut out = std::io::BufWriter::new(std::io::stdout().lock());
     let mut broken: Option<std::io::Error> = None;
@@ -119,7 +119,7 @@ pub fn dry_run(context: &Context, task: &Task<'_>, resolved: Resolved) -> Comman
             broken.get_or_insert(error);
         }
     };
-    let result = run::dry_run(&repository, &task.options, resolved, &around, &mut see);
+    let result = run::dry_run(&repository, &task.options, resolved, &engine, &mut see);
     let flushed = out.flush();
     drop(out);
     progress.finish();

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use crate::cli::settings::HOOK_FILE;
 use crate::cli::settings::model::Settings;
 use crate::notify::model::SecretSource;
-use crate::repo::choose::Shelf;
+use crate::repo::choose::SnapshotList;
 use crate::repo::snapshot::host_for_key;
 use crate::text::escape::shell;
 
@@ -14,7 +14,7 @@ const TARGET: &str = "restored";
 
 /// Returns the command that restores the jobs in `settings` (or all hosts), and the hosts it omits.
 pub fn commands(
-    shelf: &Shelf,
+    shelf: &SnapshotList,
     host: Option<&str>,
     settings: &Settings,
     options: &str,

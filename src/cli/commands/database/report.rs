@@ -15,7 +15,7 @@ use crate::text::format;
 
 /// An action for display.
 #[derive(Serialize)]
-pub struct Told<'a> {
+pub struct ActionRow<'a> {
     id: &'a str,
     title: &'a str,
     commands: Vec<String>,
@@ -31,14 +31,14 @@ pub struct Told<'a> {
 }
 
 /// An action for display, with commands that read from `snapshot`.
-pub fn told<'a>(action: &'a Action, snapshot: &str) -> Told<'a> {
+pub fn told<'a>(action: &'a Action, snapshot: &str) -> ActionRow<'a> {
     let commands = match &action.operation {
         Operation::Run { commands } => {
             commands.iter().map(|command| command.display_with(snapshot)).collect()
         }
         _ => Vec::new(),
     };
-    Told {
+    ActionRow {
         id: &action.id,
         title: &action.title,
         commands,
@@ -52,7 +52,7 @@ pub fn show(
     context: &Context,
     snapshot: &Snapshot,
     (attachment, manifest): (&Attachment, Option<&Manifest>),
-    actions: Vec<Told<'_>>,
+    actions: Vec<ActionRow<'_>>,
     dry_run: bool,
 ) -> CommandResult {
     let not_compared = not_compared(attachment, manifest, &actions);
@@ -88,7 +88,7 @@ pub fn show(
 fn not_compared<'a>(
     attachment: &'a Attachment,
     manifest: Option<&'a Manifest>,
-    actions: &[Told<'_>],
+    actions: &[ActionRow<'_>],
 ) -> Vec<&'a str> {
     // These engines' file formats have their own checksums.
     if matches!(attachment.engine.as_deref(), Some("sqlite" | "redis" | "postgres-base")) {

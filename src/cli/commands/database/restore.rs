@@ -13,7 +13,7 @@ use crate::cli::choosing;
 use crate::cli::commands::database::args::RestoreArgs;
 use crate::cli::commands::database::load::{self, Secrets};
 use crate::cli::commands::database::place::target;
-use crate::cli::commands::database::report::{self, Told};
+use crate::cli::commands::database::report::{self, ActionRow};
 use crate::cli::commands::database::{available, databases_of, server};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -53,7 +53,7 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
     let actions = restore::actions(attachment, manifest.as_ref(), &target)
         .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
     let id = snapshot.id.short();
-    let mut told: Vec<Told<'_>> = actions.iter().map(|action| report::told(action, &id)).collect();
+    let mut told: Vec<ActionRow<'_>> = actions.iter().map(|action| report::told(action, &id)).collect();
     let mut is_whole = true;
     if !args.dry_run {
         context.output.note(&format!("loading {} from {}", attachment.name, describe(&snapshot)));
@@ -91,7 +91,7 @@ struct Loading<'a> {
 impl Loading<'_> {
     /// Runs every action whose dependencies have completed. Returns the failures as `Ok` if something was
     /// restored despite them, and fails otherwise.
-    fn carry_out(&self, actions: &[Action], told: &mut [Told<'_>]) -> Result<Vec<Failure>, Failure> {
+    fn carry_out(&self, actions: &[Action], told: &mut [ActionRow<'_>]) -> Result<Vec<Failure>, Failure> {
         let mut failures = Vec::new();
         let mut done: BTreeSet<&str> = BTreeSet::new();
         for (action, told) in actions.iter().zip(told) {

@@ -11,7 +11,7 @@ use crate::drill::record::{Drill, Finding, Rehearsal, SCHEMA, Verdict};
 use crate::drill::report::{report, summary};
 use crate::drill::{evidence, shelf};
 use crate::notify::alarm::advice;
-use crate::notify::event::Outcome as Told;
+use crate::notify::event::Outcome as EventOutcome;
 use crate::repo::open::Repository;
 use crate::sys::process;
 use crate::text::escape;
@@ -26,13 +26,13 @@ pub fn tell(one: &Rehearsal, id: &str, of_repository: &Activity, context: &Conte
     let mut activity = Activity { name, job: one.job.clone(), ..of_repository.clone() };
     activity.figures.recovery_seconds = (!one.is_sample).then_some(one.rto_seconds);
     let (outcome, recorded) = match one.verdict() {
-        Verdict::Passed => (Told::Ok, Told::Ok),
+        Verdict::Passed => (EventOutcome::Ok, EventOutcome::Ok),
         // The data was restored, so record a success; the recorded metrics still show the time taken.
-        Verdict::ObjectiveMissed => (Told::Missed, Told::Ok),
-        Verdict::Partial => (Told::Partial, Told::Partial),
-        Verdict::Damage => (Told::Damage, Told::Damage),
+        Verdict::ObjectiveMissed => (EventOutcome::Missed, EventOutcome::Ok),
+        Verdict::Partial => (EventOutcome::Partial, EventOutcome::Partial),
+        Verdict::Damage => (EventOutcome::Damage, EventOutcome::Damage),
     };
-    activity.says = (outcome == Told::Missed).then(|| "missed an objective".into());
+    activity.says = (outcome == EventOutcome::Missed).then(|| "missed an objective".into());
     let line = |finding: &Finding| format!("{}: {}\n", finding.what, finding.why);
     let text: String = one.findings.iter().take(FINDINGS_TOLD).map(line).collect();
     let status = one.verdict().kind().map_or(0, |kind| kind.exit_status());

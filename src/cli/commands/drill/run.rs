@@ -26,7 +26,7 @@ use crate::drill::rehearse::carry_out;
 use crate::drill::scratch::Scratch;
 use crate::drill::tool_less::{self, Tools};
 use crate::plan::file::model::PlanFile;
-use crate::repo::choose::{Shelf, series};
+use crate::repo::choose::{SnapshotList, series};
 use crate::repo::open::{LocalPaths, Repository};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
@@ -123,7 +123,7 @@ fn place(args: &RunArgs, context: &Context) -> PathBuf {
 
 /// The snapshots and plans selected by the arguments.
 fn subjects(args: &RunArgs, context: &Context, repository: &Repository) -> Result<Vec<Subject>, Failure> {
-    let shelf = Shelf::read(repository.client(), repository.keyring())?;
+    let shelf = SnapshotList::read(repository.client(), repository.keyring())?;
     if let Some(damage) = shelf.damage(|_| true) {
         context.read_past(&damage);
     }

@@ -9,7 +9,7 @@ use crate::base::time::Clock as _;
 use crate::cli::commands::drill::{Format, ShowArgs, VerifyArgs};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::drill::due::{EVERY, Now, due, last};
+use crate::drill::due::{Circumstances, EVERY, due, last};
 use crate::drill::evidence::{self, Read};
 use crate::drill::record::{Drill, Rehearsal};
 use crate::drill::report::{junit, report};
@@ -40,7 +40,7 @@ pub fn objectives(context: &Context, job: Option<&str>) -> Objectives {
 pub fn due_now(context: &Context, drill: &Drill, one: &Rehearsal, plan: Option<&str>) -> Option<String> {
     let every = objectives(context, one.job.as_deref()).drill_every.unwrap_or(EVERY);
     let (time, tool, system) = (SystemClock.now(), env!("CARGO_PKG_VERSION"), system());
-    due(drill, one, &Now { time, every, tool, system: &system, plan })
+    due(drill, one, &Circumstances { time, every, tool, system: &system, plan })
 }
 
 pub fn list(context: &Context) -> CommandResult {

@@ -1,6 +1,7 @@
 //! Finds the selected snapshots and decides whether to keep or forget each one.
 
 use std::collections::{BTreeSet, HashSet};
+use std::time::Duration;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
@@ -13,15 +14,17 @@ use crate::cli::settings::model::JobSettings;
 use crate::cli::settings::retention::RetentionSettings;
 use crate::cli::values::parse_snapshot;
 use crate::maintain::retention::groups::{Group, group};
-use crate::maintain::retention::{Verdict, simulate};
+use crate::maintain::retention::{Policy, Verdict, simulate, usual_gap};
 use crate::repo::choose::name::Filter;
 use crate::repo::choose::{Chosen, choose};
 use crate::repo::clock;
 use crate::repo::open::Repository;
 use crate::repo::visible::Visibility;
 use crate::repo::{snapshot, twins};
+use crate::schedule::calendar::{Calendar, FORGET_DAILY};
 use crate::schema::mistake::nearest;
 use crate::text::escape;
+use crate::text::zone::Zone;
 
 /// The requested snapshots or policies.
 pub enum Wanted<'a> {
@@ -156,19 +159,46 @@ pub fn plan(
             return Err(Failure::usage(format!("no snapshot has the tag {misspelt}"))
                 .hint(format!("did you mean {near}?")));
         }
-        let expected = job.and_then(|job| job.objectives.rpo);
+        // A policy from the command line applies to the groups of configured jobs too.
+        let configured = group.job.as_ref().and_then(|name| context.settings().ok()?.job.get(name));
+        let expected = configured.and_then(JobSettings::overdue_after);
         // A suspect clock matters only for intervals and expired protections, not for counts.
         let clock = clock
             .clone()
             .filter(|_| policy.has_intervals() || group.snapshots.iter().any(|one| has_expired(one.id)));
         let objection = group.objection(expected, now).or(clock).filter(|_| !args.force);
         let verdicts = group.judge(&policy, protected, objection.as_deref(), now);
-        let simulated = args.simulate.map(|time| {
-            simulate(&policy, &group.candidates(), now, i64::try_from(time.as_secs()).unwrap_or(i64::MAX))
-        });
+        let calendar = configured.and_then(JobSettings::calendar);
+        let simulated =
+            args.simulate.and_then(|time| predict(&group, calendar, &policy, protected, now, time));
         plans.push(GroupPlan { group, verdicts, simulated });
     }
     Ok((plans, skipped))
+}
+
+/// The snapshots that are left after `time`, if backups and `forget` follow the job's schedule. Without one,
+/// backups continue at their usual rate and `forget` runs daily; `None` if there is no usual rate yet.
+fn predict(
+    group: &Group,
+    calendar: Option<Calendar>,
+    policy: &Policy,
+    protected: &HashSet<SnapshotId>,
+    now: Timestamp,
+    time: Duration,
+) -> Option<Vec<Timestamp>> {
+    let (snapshots, begin) = (group.candidates(), now.seconds);
+    let end = begin.saturating_add(i64::try_from(time.as_secs()).unwrap_or(i64::MAX));
+    let forgetting = Calendar::parse(calendar.as_ref().map_or(FORGET_DAILY, Calendar::forgetting)).ok()?;
+    let forgets = forgetting.runs_after(begin, Zone::Machine).take_while(|run| *run < end).chain([end]);
+    Some(match &calendar {
+        Some(calendar) => {
+            simulate(policy, &snapshots, protected, calendar.runs_after(begin, Zone::Machine), forgets)
+        }
+        None => {
+            let gap = usual_gap(&snapshots)?;
+            simulate(policy, &snapshots, protected, (1..).map(|count| begin + count * gap), forgets)
+        }
+    })
 }
 
 /// Refuses a host without snapshots, because a mistyped name would silently disable retention.
@@ -195,11 +225,11 @@ fn is_covered(group: &Group, job: &JobSettings, own_host: &str, repository: &Rep
 }
 
 /// The command-line policy, or else the job's. Time zone and forget limit can be overridden separately.
-fn policy(typed: &RetentionSettings, job: Option<&JobSettings>) -> crate::maintain::retention::Policy {
+fn policy(typed: &RetentionSettings, job: Option<&JobSettings>) -> Policy {
     let mut policy = typed.policy();
     if let Some(job) = job.filter(|_| policy.is_empty()) {
         let own = job.retention.policy();
-        policy = crate::maintain::retention::Policy {
+        policy = Policy {
             zone: policy.zone.or(own.zone),
             max_forget_percent: policy.max_forget_percent.or(own.max_forget_percent),
             ..own

@@ -12,9 +12,9 @@ use crate::cli::commands::lock::ExtendArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::{locks, opening};
-use crate::maintain::lock::extend::{self, ExtendPlan, Extended, Trouble};
+use crate::maintain::lock::extend::{self, ExtendPlan, Extended, ObjectFailure};
 use crate::maintain::lock::references::References;
-use crate::maintain::lock::versions::{self, Struck};
+use crate::maintain::lock::versions::{self, HiddenObjects};
 use crate::maintain::lock::{self, LockError, Place, protect, scope};
 use crate::repo::read::IndexedRepository;
 use crate::store::vault::LockPolicy;
@@ -29,7 +29,7 @@ struct Row {
     asked: u64,
     renewed: u64,
     renew: Vec<String>,
-    failures: Vec<Trouble>,
+    failures: Vec<ObjectFailure>,
 }
 
 /// Runs the command; objects that could not be locked are also written to `found`, for notifications.
@@ -80,7 +80,7 @@ fn needed_packs(
     repository: &IndexedRepository,
     window: Duration,
     renewing: &lock::Context<'_>,
-) -> Result<(Vec<PackName>, Vec<Trouble>), LockError> {
+) -> Result<(Vec<PackName>, Vec<ObjectFailure>), LockError> {
     if args.all || repository.identities(ChunkKind::Meta).is_err() {
         return Ok((repository.index().live_packs(), Vec::new()));
     }
@@ -89,7 +89,7 @@ fn needed_packs(
 }
 
 /// Summarises the locking failures: for each store, the count and the first failure.
-fn shortfall(unreadable: &[Trouble], rows: &[Row]) -> String {
+fn shortfall(unreadable: &[ObjectFailure], rows: &[Row]) -> String {
     let of_rows = rows.iter().map(|row| (row.name.as_deref().unwrap_or(&row.location), &row.failures[..]));
     let all = of_rows.chain([("snapshots that cannot be read completely", unreadable)]);
     all.filter_map(|(name, troubles)| {
@@ -100,7 +100,7 @@ fn shortfall(unreadable: &[Trouble], rows: &[Row]) -> String {
     .collect()
 }
 
-fn tell_unreadable(context: &Context, unreadable: &[Trouble]) {
+fn tell_unreadable(context: &Context, unreadable: &[ObjectFailure]) {
     for trouble in unreadable {
         context.output.warning(&format!("{} cannot be read completely: {}", trouble.key, trouble.why));
     }
@@ -137,7 +137,7 @@ fn renew(
     keys.extend(scope::packs(packs.iter().copied())?);
     let mut plan = extend::plan(place, policy, &keys, &mut ledger, now, renewing)?;
     plan.troubles.extend(vanished);
-    let struck = Struck::of(place, now.minus(wanted.keep_evidence))?;
+    let struck = HiddenObjects::of(place, now.minus(wanted.keep_evidence))?;
     plan.troubles.extend(struck.troubles(&keys));
     let done = if args.dry_run {
         Extended { renewed: 0, troubles: plan.troubles.clone() }

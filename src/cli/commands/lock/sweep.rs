@@ -10,7 +10,7 @@ use crate::cli::commands::lock::SweepArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::locks;
-use crate::maintain::lock::extend::Trouble;
+use crate::maintain::lock::extend::ObjectFailure;
 use crate::maintain::lock::sweep::{self, Swept};
 use crate::maintain::lock::{self, LockError, Place};
 use crate::sys::clock::SystemClock;
@@ -27,7 +27,7 @@ struct Row {
     kept: u64,
     overwritten: Vec<String>,
     deleted: Vec<String>,
-    failures: Vec<Trouble>,
+    failures: Vec<ObjectFailure>,
 }
 
 pub fn run(args: &SweepArgs, context: &Context) -> CommandResult {

@@ -12,7 +12,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Notifications};
 use crate::notify::entry::{Entry, State};
 use crate::notify::error::NotifyError;
-use crate::notify::event::{Action, Event, EventId, Outcome as How};
+use crate::notify::event::{Action, Event, EventId, Outcome as EventOutcome};
 use crate::notify::model::Named;
 use crate::notify::notifier::Notifier;
 use crate::text::table::Table;
@@ -45,7 +45,7 @@ pub fn run(args: &CallTreeArgs, context: &Context) -> CommandResult {
     let mut events: Vec<(String, EventId)> = Vec::new();
     for contact in contacts {
         let title = format!("Drill of the contact list of {host}");
-        let mut event = Event::new(notifier.now(), &host, "call-tree", How::Notice, &contact, title);
+        let mut event = Event::new(notifier.now(), &host, "call-tree", EventOutcome::Notice, &contact, title);
         event.text.clone_from(&args.text);
         event.is_drill = true;
         let to = [contact.clone()];

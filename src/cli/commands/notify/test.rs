@@ -8,14 +8,14 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, CliSecrets, Notifications};
 use crate::notify::channel::{Attempt, Message, Verdict};
-use crate::notify::event::{Action, Event, Outcome as How};
+use crate::notify::event::{Action, Event, Outcome as EventOutcome};
 use crate::notify::model::{Contact, Named};
 use crate::notify::template::words;
 use crate::text::escape;
 use crate::text::table::Table;
 
 #[derive(Serialize)]
-struct Tried {
+struct TestResult {
     channel: String,
     contact: Option<String>,
     ok: bool,
@@ -74,7 +74,11 @@ pub fn run(args: &TestArgs, context: &Context) -> CommandResult {
 }
 
 /// Enables a channel that works, and disables one whose receiver wants no more messages.
-fn remember(context: &Context, notifications: &Notifications, tried: &mut [Tried]) -> Result<(), Failure> {
+fn remember(
+    context: &Context,
+    notifications: &Notifications,
+    tried: &mut [TestResult],
+) -> Result<(), Failure> {
     let notifier = notifications.notifier()?;
     for one in tried {
         let Some(channel) = notifications.directory.channels.get(&one.channel) else { continue };
@@ -95,7 +99,7 @@ fn each(
     notifications: &Notifications,
     name: &str,
     contact: &Contact,
-    tried: &mut Vec<Tried>,
+    tried: &mut Vec<TestResult>,
 ) {
     for channel in &contact.channels {
         tried.push(attempt(context, notifications, channel, Some((name, contact))));
@@ -107,8 +111,8 @@ fn attempt(
     notifications: &Notifications,
     name: &str,
     contact: Option<(&str, &Contact)>,
-) -> Tried {
-    let answer = |ok, said| Tried {
+) -> TestResult {
+    let answer = |ok, said| TestResult {
         channel: name.to_owned(),
         contact: contact.map(|(name, _)| name.to_owned()),
         ok,
@@ -122,7 +126,7 @@ fn attempt(
     let host = notifying::host(context);
     let title = format!("Test from lifeboat on {host}");
     let text = format!("If you can read this, the channel `{name}` works.");
-    let event = Event::new(now, &host, "test", How::Notice, name, title).with_text(text);
+    let event = Event::new(now, &host, "test", EventOutcome::Notice, name, title).with_text(text);
     let person = contact.map(|(_, contact)| contact);
     let audience = person.map_or(channel.audience, |contact| contact.audience);
     let zone = person.map(|contact| contact.zone).unwrap_or_default();
@@ -148,7 +152,7 @@ fn attempt(
         match (Attempt { channel, secrets: &secrets, limit: channel.timeout }).send(&message) {
             Verdict::Delivered(receipt) => said = receipt,
             Verdict::Later(_, why) | Verdict::Refused(why) => return answer(false, Some(why)),
-            Verdict::Gone(why) => return Tried { is_gone: true, ..answer(false, Some(why)) },
+            Verdict::Gone(why) => return TestResult { is_gone: true, ..answer(false, Some(why)) },
             Verdict::InDoubt(why) => return answer(false, Some(format!("it may have arrived: {why}"))),
         }
     }

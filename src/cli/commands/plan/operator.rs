@@ -9,7 +9,7 @@ use crate::cli::output::Output;
 use crate::cli::secrets::read_file;
 use crate::plan::apply::Operator;
 use crate::plan::apply::disks::Candidate;
-use crate::plan::apply::log::How;
+use crate::plan::apply::log::Completion;
 use crate::plan::apply::schedule::Ending;
 use crate::plan::artefact::Step;
 use crate::sys::terminal;
@@ -51,7 +51,7 @@ impl Operator for People {
         let id = escape::text(&step.id);
         let took = format::seconds(seconds);
         match ending {
-            Ending::Done(How::Now) => self.output.note(&format!("done   {id}  {took}")),
+            Ending::Done(Completion::Now) => self.output.note(&format!("done   {id}  {took}")),
             Ending::Done(_) => self.output.note(&format!("done   {id}  by an earlier run")),
             Ending::Failed(why) => {
                 let text = format!("{id} failed: {}", escape::text(why));

@@ -11,7 +11,7 @@ use crate::cli::commands::plan::apply::summary;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::opening;
-use crate::plan::apply::cut_off::{CutOff, cut_off};
+use crate::plan::apply::cut_off::{InterruptedRun, cut_off};
 use crate::plan::apply::record::{self, RunRecord, read_one};
 use crate::plan::apply::{directory, keep};
 use crate::plan::error::PlanError;
@@ -61,14 +61,14 @@ pub fn list(args: &RunsArgs, context: &Context) -> CommandResult {
             signed.to_owned(),
         ]);
     }
-    let recorded = |run: &&CutOff| records.iter().any(|record| record.run == run.run);
+    let recorded = |run: &&InterruptedRun| records.iter().any(|record| record.run == run.run);
     for run in unfinished.iter().filter(|run| !recorded(run)) {
         let (run, name) = (run.run.clone(), run.name.clone());
         table.row([run, name, "cut off".into(), String::new(), String::new(), "no".into()]);
     }
     context.output.table(&table)?;
     if !unfinished.is_empty() {
-        let line = |run: &CutOff| {
+        let line = |run: &InterruptedRun| {
             let (name, done, all) = (escape::text(&run.name), run.steps_done, run.steps);
             format!("  {}   # {name}: {done} of {all} steps are done\n", run.command())
         };

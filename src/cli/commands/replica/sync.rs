@@ -22,7 +22,7 @@ use crate::repo::slots::removal;
 use crate::repo::spare;
 use crate::store::client::Client;
 use crate::store::key::Key;
-use crate::store::replicas::{Filled, Filling};
+use crate::store::replicas::{FillContext, Filled};
 use crate::text::{escape, format};
 
 /// The result of syncing one replica.
@@ -139,7 +139,7 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
     let interrupt = context.interrupt()?;
     let progress = context.output.progress();
     progress.event(Event::Stage("copying"));
-    let filling = Filling { vouching: spare::VOUCHING, monitor: &progress, interrupt, until: None };
+    let filling = FillContext { vouching: spare::VOUCHING, monitor: &progress, interrupt, until: None };
     let filled = client.with_replicas(|set| set.sync(&which, &also, &filling));
     progress.finish();
     let synced = |(at, filled): (usize, Filled)| Synced {

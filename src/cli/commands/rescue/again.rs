@@ -29,7 +29,7 @@ pub const BEFORE: &str = "it was loaded before";
 pub const LOAD: &str = "; to load: ";
 
 /// The result of comparing a loaded database again.
-struct Again {
+struct Recomparison {
     differs: bool,
     /// Databases that the server no longer has.
     missing: Vec<String>,
@@ -125,7 +125,7 @@ fn placed(host: &Host) -> BTreeSet<Loading> {
     last.filter_map(|step| Some((step.snapshot, database_of(step)?.to_owned()))).collect()
 }
 
-fn compared(reading: &Reading<'_>, snapshot: &Snapshot, name: &str) -> Result<Again, Failure> {
+fn compared(reading: &Reading<'_>, snapshot: &Snapshot, name: &str) -> Result<Recomparison, Failure> {
     let dump = snapshot.attachments.iter().find(|dump| dump.name == name);
     let dump = dump.ok_or_else(|| Failure::new(ErrorKind::Damage, "its dump is gone"))?;
     let manifest = manifest_of(reading, snapshot, dump)?;
@@ -134,7 +134,7 @@ fn compared(reading: &Reading<'_>, snapshot: &Snapshot, name: &str) -> Result<Ag
         actions(dump, manifest.as_ref(), &target).map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
     let secrets = Secrets::of(&DatabaseSettings::default())?;
     let rows = actions.iter().filter_map(|action| action.rows).sum();
-    let mut again = Again { differs: false, missing: Vec::new(), lacks: false, has_rows: false, rows };
+    let mut again = Recomparison { differs: false, missing: Vec::new(), lacks: false, has_rows: false, rows };
     for action in actions.iter().filter(|action| action.id.contains(":verify")) {
         again.has_rows |= action.id.contains(":verify-rows:");
         match load::carry_out(reading, snapshot, action, &secrets) {

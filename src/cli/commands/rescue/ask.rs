@@ -12,7 +12,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::drill::prepare::{is_meant, name_of};
 use crate::drill::rescues::Rescue;
-use crate::repo::choose::{Shelf, host_of};
+use crate::repo::choose::{SnapshotList, host_of};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::twins;
@@ -23,7 +23,7 @@ use crate::text::escape;
 
 /// The scope and target of a rescue, from the arguments or the prompts.
 pub struct Asked {
-    pub shelf: Shelf,
+    pub shelf: SnapshotList,
     /// Jobs without a backup.
     pub missing: Vec<Missing>,
     /// The requested hosts and jobs; empty means all.
@@ -39,7 +39,7 @@ pub fn ask(
     repository: &Repository,
 ) -> Result<Asked, Failure> {
     let now = SystemClock.now();
-    let mut shelf = Shelf::read(repository.client(), repository.keyring())?;
+    let mut shelf = SnapshotList::read(repository.client(), repository.keyring())?;
     if let Some(damage) = shelf.damage(|_| true) {
         context.read_past(&damage);
     }
@@ -108,7 +108,7 @@ fn missing_of(
     names: &[String],
     context: &Context,
     repository: &Repository,
-    shelf: &Shelf,
+    shelf: &SnapshotList,
 ) -> Result<Vec<Missing>, Failure> {
     let mut missing = missing(context, repository, shelf, None)?;
     missing.retain(|(host, job)| {

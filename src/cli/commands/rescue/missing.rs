@@ -8,7 +8,7 @@ use crate::cli::published::CONFIGURATION;
 use crate::cli::settings::check::check;
 use crate::drill::prepare::FILES;
 use crate::drill::record::{Rehearsal, Verdict};
-use crate::repo::choose::Shelf;
+use crate::repo::choose::SnapshotList;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{Snapshot, host_for_key};
 use crate::runbook::library;
@@ -21,7 +21,7 @@ pub type Missing = (String, Rehearsal);
 pub fn missing(
     context: &Context,
     repository: &Repository,
-    shelf: &Shelf,
+    shelf: &SnapshotList,
     publisher: Option<&str>,
 ) -> Result<Vec<Missing>, Failure> {
     let texts = configurations(context, repository)?;

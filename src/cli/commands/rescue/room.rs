@@ -14,12 +14,12 @@ use crate::drill::rehearse::database_of;
 use crate::drill::rescues::{Loading, loaded};
 use crate::plan::artefact::Plan;
 use crate::plan::build::look::{LOADED_TIMES, existing};
-use crate::repo::choose::Shelf;
+use crate::repo::choose::SnapshotList;
 use crate::sys::space::free;
 use crate::text::{escape, format};
 
 /// Reports, per file system, the space that the databases need and the space left after restoring files.
-pub fn tell(plans: &[&Plan], shelf: &Shelf, context: &Context) -> Result<(), Failure> {
+pub fn tell(plans: &[&Plan], shelf: &SnapshotList, context: &Context) -> Result<(), Failure> {
     let steps = plans.iter().flat_map(|plan| &plan.content.steps).filter(|step| step.id.ends_with(":begin"));
     let dumps: BTreeSet<Loading> =
         steps.filter_map(|step| Some((step.snapshot, database_of(step)?.to_owned()))).collect();

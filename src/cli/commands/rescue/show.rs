@@ -25,7 +25,7 @@ use crate::plan::artefact::{Plan, Work};
 use crate::plan::changes::overwritten;
 use crate::plan::explain::estimate;
 use crate::plan::forecast::Space;
-use crate::repo::choose::{Shelf, series};
+use crate::repo::choose::{SnapshotList, series};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
@@ -133,7 +133,7 @@ fn row(job: &Rehearsal, own: &Tested, plan: Option<&Plan>) -> [String; 8] {
 }
 
 /// Adds dump caveats and commands for starting missing servers to the record of `job`.
-pub fn annotate(job: &mut Rehearsal, shelf: &Shelf) {
+pub fn annotate(job: &mut Rehearsal, shelf: &SnapshotList) {
     let own = shelf.snapshots.iter().filter(|one| job.snapshots.iter().any(|own| own.id == one.id));
     for dump in own.flat_map(|one| &one.attachments) {
         job.not_compared.extend(caveats::of(dump).cloned());
@@ -149,7 +149,7 @@ pub fn annotate(job: &mut Rehearsal, shelf: &Shelf) {
 /// Prints commands for everything that could not be restored or compared completely.
 pub fn next(
     drill: &Drill,
-    shelf: &Shelf,
+    shelf: &SnapshotList,
     context: &Context,
     indexed: &IndexedRepository,
 ) -> Result<(), Failure> {
@@ -209,7 +209,7 @@ pub fn next(
 fn advise(
     missing: impl Iterator<Item = String>,
     drill: &Drill,
-    shelf: &Shelf,
+    shelf: &SnapshotList,
     reading: &Reading<'_>,
     context: &Context,
 ) {
@@ -234,7 +234,7 @@ fn advise(
 }
 
 /// Commands that replace the existing databases that blocked `job`, each starting on a new line.
-fn replacing(job: &Rehearsal, shelf: &Shelf, reading: &Reading<'_>) -> Vec<String> {
+fn replacing(job: &Rehearsal, shelf: &SnapshotList, reading: &Reading<'_>) -> Vec<String> {
     let command = |finding: &Finding| {
         let Some(name) = finding.check.strip_prefix("database ") else {
             let id = holder(shelf, job, |one| has(reading, one, &finding.what))?;
@@ -255,7 +255,7 @@ fn has_dump(snapshot: &Snapshot, name: &str) -> bool {
 }
 
 /// The newest snapshot of `job` for which `has` is true.
-fn holder(shelf: &Shelf, job: &Rehearsal, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
+fn holder(shelf: &SnapshotList, job: &Rehearsal, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
     let newest =
         shelf.snapshots.iter().find(|one| Some(one.id) == job.snapshots.first().map(|own| own.id))?;
     let own = shelf.snapshots.iter().rev().filter(|other| series(other) == series(newest));

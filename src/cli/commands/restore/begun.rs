@@ -13,7 +13,7 @@ use crate::cli::commands::restore::{Args, options};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::repo::choose::name::Base;
-use crate::repo::choose::{Shelf, describe, series};
+use crate::repo::choose::{SnapshotList, describe, series};
 use crate::repo::snapshot::Snapshot;
 use crate::restore::journal;
 use crate::restore::repository::RepositorySource;
@@ -39,7 +39,7 @@ pub fn go_on(
     if let Some((id, _)) = begun.first().filter(|(id, _)| *id != snapshot.id)
         && !(is_named || args.in_place || args.no_resume)
     {
-        let shelf = Shelf::read(repository.client(), repository.keyring())?;
+        let shelf = SnapshotList::read(repository.client(), repository.keyring())?;
         let is_it = |one: &Snapshot| one.id == *id && series(one) == series(&snapshot);
         if let Some(earlier) = shelf.snapshots.into_iter().find(is_it) {
             context.output.note(&format!(

@@ -17,7 +17,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::Notifications;
 use crate::runbook::answer::{find_step, judge, leave};
 use crate::runbook::error::RunbookError;
-use crate::runbook::record::{Answer, Deed, FileEvidence, Record, RunEnd};
+use crate::runbook::record::{Answer, FileEvidence, OperatorAction, Record, RunEnd};
 use crate::runbook::runs::{Read, Runs};
 use crate::sys::clock::SystemClock;
 use crate::sys::file::read_bounded;
@@ -27,7 +27,7 @@ use crate::text::escape;
 const FILE_MAX_BYTES: u64 = 1 << 30;
 
 pub fn approve(args: &ApproveArgs, context: &Context) -> CommandResult {
-    let deed = if args.refuse { Deed::Refuse } else { Deed::Approve };
+    let deed = if args.refuse { OperatorAction::Refuse } else { OperatorAction::Approve };
     let (run, step) = meant(args.run.as_deref(), args.step.as_deref(), context)?;
     let mut answer = draft(&step, deed, args.name.as_ref());
     answer.note = args.note.clone();
@@ -36,9 +36,9 @@ pub fn approve(args: &ApproveArgs, context: &Context) -> CommandResult {
 
 pub fn ack(args: &AckArgs, context: &Context) -> CommandResult {
     let deed = match (&args.choose, args.failed) {
-        (Some(_), _) => Deed::Choose,
-        (None, true) => Deed::Fail,
-        (None, false) => Deed::Ack,
+        (Some(_), _) => OperatorAction::Choose,
+        (None, true) => OperatorAction::Fail,
+        (None, false) => OperatorAction::Ack,
     };
     let (run, step) = meant(args.run.as_deref(), args.step.as_deref(), context)?;
     let mut answer = draft(&step, deed, args.name.as_ref());
@@ -56,7 +56,7 @@ pub fn ack(args: &AckArgs, context: &Context) -> CommandResult {
 }
 
 pub fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
-    let mut answer = draft("", Deed::Abort, args.name.as_ref());
+    let mut answer = draft("", OperatorAction::Abort, args.name.as_ref());
     answer.note = args.reason.clone();
     let runs = Runs::of(&context.state_dir()?);
     let found = runs.find(&args.run);
@@ -93,8 +93,12 @@ pub fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
 fn settle_evidence(context: &Context, runs: &Runs, run: &str, read: &Read) {
     let Ok(Some(archive)) = archive(context, Role::Maintainer) else { return };
     let now = SystemClock.now();
-    let mut courier =
-        crate::runbook::evidence::Courier::new(archive.clone(), run, &runs.journal(run), &runs.inbox(run));
+    let mut courier = crate::runbook::evidence::JournalSync::new(
+        archive.clone(),
+        run,
+        &runs.journal(run),
+        &runs.inbox(run),
+    );
     let done = courier.copy(now).and_then(|_| archive.release(&read.state.header.runbook, run, now));
     if let Err(error) = done {
         let why = Failure::from(&error);
@@ -104,7 +108,7 @@ fn settle_evidence(context: &Context, runs: &Runs, run: &str, read: &Read) {
     }
 }
 
-fn draft(step: &str, deed: Deed, name: Option<&String>) -> Answer {
+fn draft(step: &str, deed: OperatorAction, name: Option<&String>) -> Answer {
     Answer::new(step, deed, &operator(name), "command", SystemClock.now())
 }
 
@@ -158,7 +162,7 @@ fn give(spec: &str, mut answer: Answer, context: &Context) -> CommandResult {
 }
 
 fn complete(answer: &mut Answer, read: &Read) -> Result<(), Failure> {
-    if answer.deed == Deed::Abort {
+    if answer.deed == OperatorAction::Abort {
         return Ok(());
     }
     let mut waiting = read.state.waiting().map(|(path, _)| path.to_owned());

@@ -21,7 +21,7 @@ use crate::cli::notifying;
 use crate::repo::evidence::EvidenceError;
 use crate::runbook::engine::{Context as RunContext, Reached, carry_out};
 use crate::runbook::error::RunbookError;
-use crate::runbook::evidence::{Archive, Courier};
+use crate::runbook::evidence::{Archive, JournalSync};
 use crate::runbook::record::{Header, RunEnd, SCHEMA};
 use crate::runbook::runs::{Runs, new_id};
 use crate::runbook::state::RunState;
@@ -106,8 +106,9 @@ pub fn go(
     announce::goes_on(context, &activity, &state);
     let mut announcer = Announcer::begin(context, &activity, &state)?;
     let view = View::begin(&context.output, &state);
-    let courier =
-        archive.clone().map(|archive| Courier::new(archive, &run, &runs.journal(&run), &runs.inbox(&run)));
+    let courier = archive
+        .clone()
+        .map(|archive| JournalSync::new(archive, &run, &runs.journal(&run), &runs.inbox(&run)));
     let run_context = RunContext {
         services: &services,
         watcher: &view,
@@ -180,7 +181,7 @@ fn attend(
 }
 
 /// Copies the journal to the repository and fetches answers from there until the run is over.
-fn copy(mut courier: Courier, view: &View, interrupt: &Interrupt, over: &AtomicBool) {
+fn copy(mut courier: JournalSync, view: &View, interrupt: &Interrupt, over: &AtomicBool) {
     use crate::runbook::services::Watcher as _;
     let mut is_troubled = false;
     loop {

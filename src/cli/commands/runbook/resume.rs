@@ -16,7 +16,7 @@ use crate::repo::certificate::Certificate;
 use crate::runbook::answer::{find_step, judge, leave};
 use crate::runbook::evidence::{Archive, Fetched};
 use crate::runbook::library;
-use crate::runbook::record::{Answer, Deed, Header, Record};
+use crate::runbook::record::{Answer, Header, OperatorAction, Record};
 use crate::runbook::runs::{Runs, understand};
 use crate::sys::clock::SystemClock;
 use crate::sys::journal;
@@ -63,7 +63,7 @@ pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
     if let Some(record) = passed_over {
         Runs::note(&mut journal, &mut state, now, record)?;
     }
-    for (names, deed) in [(&args.done, Deed::Done), (&args.repeat, Deed::Repeat)] {
+    for (names, deed) in [(&args.done, OperatorAction::Done), (&args.repeat, OperatorAction::Repeat)] {
         for word in names {
             let (name, output) =
                 word.split_once('=').map_or((word.as_str(), None), |(name, output)| (name, Some(output)));

@@ -22,9 +22,9 @@ use crate::notify::route::call_order;
 use crate::runbook::answer::leave;
 use crate::runbook::link::{Grant, Links};
 use crate::runbook::model::EvidenceForm;
-use crate::runbook::record::{Answer, AskKind, Deed};
+use crate::runbook::record::{Answer, AskKind, OperatorAction};
 use crate::runbook::runs::Runs;
-use crate::runbook::services::{Asks, Delivery, Message, Services};
+use crate::runbook::services::{Delivery, Message, OpenQuestion, Services};
 use crate::runbook::show::Person;
 use crate::runbook::state::RunState;
 use crate::sys::clock::SystemClock;
@@ -76,7 +76,7 @@ impl Awaited {
     fn pass_on(&self, entry: &Entry, inbox: &std::path::Path) -> bool {
         let Some(told) = entry.acknowledged.first() else { return false };
         let by = if told.by.is_empty() { self.who.clone() } else { told.by.clone() };
-        let mut answer = Answer::new(&self.step, Deed::Ack, &by, &told.via, told.time);
+        let mut answer = Answer::new(&self.step, OperatorAction::Ack, &by, &told.via, told.time);
         // Derive the id from the event, so that the acknowledgement is counted only once.
         answer.id = format!("n{}", self.event);
         answer.note = told.note.clone();
@@ -141,7 +141,7 @@ impl CliServices {
     }
 
     /// The links by which a person can answer.
-    fn invitations(&self, asks: &Asks, who: &str) -> Vec<Link> {
+    fn invitations(&self, asks: &OpenQuestion, who: &str) -> Vec<Link> {
         let Some((links, base)) = &self.links else { return Vec::new() };
         let now = SystemClock.now().seconds;
         let seconds =
@@ -153,7 +153,7 @@ impl CliServices {
             .map(|(label, grant)| Link {
                 label,
                 url: format!("{base}/a/{}", links.token(&grant)),
-                opens: asks.evidence != EvidenceForm::None && grant.deed == Deed::Ack,
+                opens: asks.evidence != EvidenceForm::None && grant.deed == OperatorAction::Ack,
             })
             .collect()
     }
@@ -298,15 +298,20 @@ pub fn grants(
     who: &str,
     expires: i64,
 ) -> Vec<(String, Grant)> {
-    let one = |label: &str, deed: Deed| (label.to_owned(), Links::grant(run, step, deed, who, expires));
+    let one =
+        |label: &str, deed: OperatorAction| (label.to_owned(), Links::grant(run, step, deed, who, expires));
     match kind {
-        AskKind::Approval => vec![one("Approve", Deed::Approve), one("Refuse", Deed::Refuse)],
-        AskKind::Acknowledgement => vec![one("Acknowledge", Deed::Ack)],
-        AskKind::Manual => vec![one("Done", Deed::Ack), one("It cannot be done", Deed::Fail)],
+        AskKind::Approval => {
+            vec![one("Approve", OperatorAction::Approve), one("Refuse", OperatorAction::Refuse)]
+        }
+        AskKind::Acknowledgement => vec![one("Acknowledge", OperatorAction::Ack)],
+        AskKind::Manual => {
+            vec![one("Done", OperatorAction::Ack), one("It cannot be done", OperatorAction::Fail)]
+        }
         AskKind::Choice => options
             .iter()
             .map(|(value, meaning)| {
-                let (_, mut grant) = one("", Deed::Choose);
+                let (_, mut grant) = one("", OperatorAction::Choose);
                 grant.value = Some(value.clone());
                 (format!("{value} ({meaning})"), grant)
             })
@@ -315,7 +320,7 @@ pub fn grants(
 }
 
 /// The instructions for answering, appended to a question.
-fn how_to_answer(asks: &Asks) -> String {
+fn how_to_answer(asks: &OpenQuestion) -> String {
     let mut text =
         format!("\n\nType: lifeboat runbook {}", commands_for(asks).join("\nor: lifeboat runbook "));
     if asks.kind == AskKind::Approval {
@@ -328,7 +333,7 @@ fn how_to_answer(asks: &Asks) -> String {
 }
 
 /// The commands that answer a question, without the program's name: one for each option of a choice.
-pub fn commands_for(asks: &Asks) -> Vec<String> {
+pub fn commands_for(asks: &OpenQuestion) -> Vec<String> {
     let (run, step) = (&asks.run, &asks.step);
     let choose = |(value, meaning): &(String, String)| {
         format!("ack {run} {step} --choose {}  # {}", shell(value), meaning.replace('\n', " "))

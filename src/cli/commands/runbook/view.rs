@@ -16,10 +16,10 @@ use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::commands::runbook::services::commands_for;
 use crate::cli::output::Output;
 use crate::runbook::answer::{find_step, judge, leave};
-use crate::runbook::record::{Answer, Ask, Deed, Entry, Record};
+use crate::runbook::record::{Answer, Ask, Entry, OperatorAction, Record};
 use crate::runbook::report::line;
 use crate::runbook::runs::Runs;
-use crate::runbook::services::{Asks, Watcher};
+use crate::runbook::services::{OpenQuestion, Watcher};
 use crate::runbook::state::{Progress, RunState, between};
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
@@ -178,8 +178,8 @@ pub fn waiting_lines(state: &RunState) -> Vec<String> {
     lines
 }
 
-fn asks(run: &str, step: &str, ask: &Ask) -> Asks {
-    Asks {
+fn asks(run: &str, step: &str, ask: &Ask) -> OpenQuestion {
+    OpenQuestion {
         run: run.to_owned(),
         step: step.to_owned(),
         kind: ask.kind,
@@ -258,22 +258,22 @@ fn take(runs: &Runs, run: &str, by: &str, typed: &str) -> Result<(), String> {
     let (word, step) = (words.next().unwrap_or_default(), words.next().unwrap_or_default());
     let rest = words.next().map(str::trim).filter(|rest| !rest.is_empty()).map(str::to_owned);
     let deed = match word {
-        "approve" => Deed::Approve,
-        "refuse" => Deed::Refuse,
-        "ack" | "done" => Deed::Ack,
-        "fail" => Deed::Fail,
-        "choose" => Deed::Choose,
-        "abort" => Deed::Abort,
+        "approve" => OperatorAction::Approve,
+        "refuse" => OperatorAction::Refuse,
+        "ack" | "done" => OperatorAction::Ack,
+        "fail" => OperatorAction::Fail,
+        "choose" => OperatorAction::Choose,
+        "abort" => OperatorAction::Abort,
         _ => return Err(format!("{word} is not one of approve, refuse, ack, fail, choose, abort")),
     };
     let state = runs.read(run).map_err(|error| error.to_string())?.state;
     let path = match deed {
-        Deed::Abort => String::new(),
+        OperatorAction::Abort => String::new(),
         _ => find_step(&state, step).ok_or_else(|| format!("step {step} is not waiting"))?,
     };
     let mut answer = Answer::new(&path, deed, by, "terminal", SystemClock.now());
     match deed {
-        Deed::Choose => answer.value = rest,
+        OperatorAction::Choose => answer.value = rest,
         _ => answer.note = rest,
     }
     judge(&state, &answer)?;

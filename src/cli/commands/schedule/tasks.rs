@@ -13,7 +13,7 @@ use crate::cli::exit::Failure;
 use crate::cli::settings::model::{Job, JobSettings};
 use crate::cli::settings::repository::RepositorySettings;
 use crate::cli::settings::retention::RetentionSettings;
-use crate::schedule::calendar::{Calendar, within};
+use crate::schedule::calendar::{Calendar, FORGET_DAILY, FORGET_WEEKLY, within};
 use crate::schedule::files::{Rights, Task, WATCH};
 use crate::store::directory_of;
 
@@ -72,7 +72,10 @@ fn upkeep(repository: &RepositorySettings, jobs: &[Job<'_>]) -> Vec<(&'static st
     let is_kept = |job: &&Job<'_>| job.1.retention != RetentionSettings::default();
     let kept: Vec<String> = names(&mut jobs.iter().filter(is_kept));
     if !kept.is_empty() {
-        found.push(("forget", [words("forget --prune"), kept].concat(), "sun 04:20".into()));
+        let mut calendars = jobs.iter().filter(is_kept).filter_map(|(_, job)| job.calendar());
+        let is_daily = calendars.any(|calendar| calendar.forgetting() == FORGET_DAILY);
+        let when = if is_daily { FORGET_DAILY } else { FORGET_WEEKLY };
+        found.push(("forget", [words("forget --prune"), kept].concat(), when.into()));
     }
     let read = least(|job| job.objectives.verified_within);
     if let Some(every) =

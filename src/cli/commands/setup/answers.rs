@@ -31,18 +31,20 @@ const HOOKS: [(&str, &str); 4] = [
 ];
 
 /// Who is notified of failures.
-enum Told {
+enum Recipients {
     Nobody,
     Mail { address: String, server: String },
     Hook(String),
 }
 
-impl Told {
+impl Recipients {
     fn parse(text: &str) -> Result<Self, Failure> {
         match text {
-            "nobody" => Ok(Told::Nobody),
-            _ if text.starts_with("https://") || text.starts_with("http://") => Ok(Told::Hook(text.into())),
-            _ if text.contains('@') => Ok(Told::Mail { address: text.into(), server: String::new() }),
+            "nobody" => Ok(Recipients::Nobody),
+            _ if text.starts_with("https://") || text.starts_with("http://") => {
+                Ok(Recipients::Hook(text.into()))
+            }
+            _ if text.contains('@') => Ok(Recipients::Mail { address: text.into(), server: String::new() }),
             _ => Err(Failure::usage(format!("{text} is neither a mail address nor a URL nor `nobody`"))),
         }
     }
@@ -102,7 +104,7 @@ pub struct Answers {
     pub url: String,
     pub key: OwnKey,
     sources: Vec<PathBuf>,
-    told: Told,
+    told: Recipients,
     schedule: String,
 }
 
@@ -123,8 +125,8 @@ impl Answers {
         let url = person.ask(url.as_deref(), question, "", |typed| address(typed, context))?;
         let url = bucket::with_shell_options(url);
         let question = "Who is notified of failures: a mail address, the URL of a webhook, or nobody";
-        let mut told = person.ask(args.tell.as_deref(), question, "nobody", Told::parse)?;
-        if let Told::Mail { server, .. } = &mut told {
+        let mut told = person.ask(args.tell.as_deref(), question, "nobody", Recipients::parse)?;
+        if let Recipients::Mail { server, .. } = &mut told {
             let (given, question) = (args.mail_server.as_deref(), "The mail server, as HOST:PORT");
             *server = person.ask(given, question, "localhost:25", |typed| Ok(typed.to_owned()))?;
         }
@@ -151,7 +153,7 @@ impl Answers {
     }
 
     pub fn tells_somebody(&self) -> bool {
-        !matches!(self.told, Told::Nobody)
+        !matches!(self.told, Recipients::Nobody)
     }
 
     pub fn is_scheduled(&self) -> bool {
@@ -161,7 +163,7 @@ impl Answers {
     /// The file with the webhook's URL, which is a secret and does not belong in the configuration.
     pub fn hook(&self) -> Option<(PathBuf, String)> {
         match &self.told {
-            Told::Hook(url) => Some((self.path.with_file_name(HOOK_FILE), url.clone())),
+            Recipients::Hook(url) => Some((self.path.with_file_name(HOOK_FILE), url.clone())),
             _ => None,
         }
     }
@@ -187,8 +189,8 @@ impl Answers {
             let _ = writeln!(text, "schedule = {}", quoted(&self.schedule));
         }
         let channel = match &self.told {
-            Told::Nobody => String::new(),
-            Told::Mail { address, server } => {
+            Recipients::Nobody => String::new(),
+            Recipients::Mail { address, server } => {
                 let is_here = ["localhost", "127."].iter().any(|here| server.starts_with(here));
                 let tls = if is_here { "tls = \"none\"\n" } else { "" };
                 let (address, server) = (quoted(address), quoted(server));
@@ -197,7 +199,7 @@ impl Answers {
                      email = {address}\nchannels = [\"mail\"]\n"
                 )
             }
-            Told::Hook(url) => {
+            Recipients::Hook(url) => {
                 let kind =
                     HOOKS.iter().find(|(start, _)| url.starts_with(start)).map_or("", |(_, kind)| kind);
                 let file =
@@ -217,7 +219,7 @@ impl Answers {
         let _ = write!(text, "\n[objectives]\n{rpo}check_every = \"7d\"\ndrill_every = \"90d\"\n");
         if !channel.is_empty() {
             // A contact and its channel cannot share a name.
-            let name = if matches!(self.told, Told::Mail { .. }) { "mail" } else { "operator" };
+            let name = if matches!(self.told, Recipients::Mail { .. }) { "mail" } else { "operator" };
             let _ = write!(text, "\n[[notify.rule]]\nto = [\"operator\"]\n\n[channel.{name}]\n{channel}");
         }
         text
@@ -226,7 +228,7 @@ impl Answers {
 
 /// The webhook's secret file and its new contents, if the file is missing and --tell gives a URL.
 pub fn replacement_hook(args: &Args, settings: &Settings) -> Option<(PathBuf, String)> {
-    let Ok(Told::Hook(url)) = Told::parse(args.tell.as_ref()?) else { return None };
+    let Ok(Recipients::Hook(url)) = Recipients::parse(args.tell.as_ref()?) else { return None };
     let (_, file) = settings.lost_secrets().into_iter().find(|(_, file)| file.ends_with(HOOK_FILE))?;
     Some((file, url))
 }

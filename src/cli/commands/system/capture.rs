@@ -21,7 +21,7 @@ use crate::cli::values::parse_duration;
 use crate::sys::file::atomic_write;
 use crate::system::capture::Captured;
 use crate::system::diff::{Change, Difference, Severity, diff};
-use crate::system::model::{FILE_NAME, Outcome as Looked, SystemState};
+use crate::system::model::{FILE_NAME, Outcome as SectionOutcome, SystemState};
 use crate::text::report::{Body, Report};
 use crate::text::{escape, format};
 
@@ -74,7 +74,7 @@ pub fn capture_state(args: &CaptureArgs, context: &Context) -> CommandResult {
             context.output.note(&format!("wrote the machine's state to {}", escape::path(path)));
         }
     }
-    let is_missing = |outcome| matches!(outcome, Looked::Failed | Looked::TimedOut);
+    let is_missing = |outcome| matches!(outcome, SectionOutcome::Failed | SectionOutcome::TimedOut);
     Ok(if captured.state.collectors.iter().any(|report| is_missing(report.outcome)) {
         Outcome::Told(ErrorKind::Partial)
     } else {

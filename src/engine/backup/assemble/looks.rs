@@ -30,7 +30,7 @@ const LOOKS_MAX: usize = 10;
 
 /// The state of the rescans.
 #[derive(Default)]
-pub(super) struct Looks {
+pub(super) struct Rescans {
     /// The directories that were listed.
     visited: Vec<Visited>,
     /// Entries that vanished and have not been found since, by inode number.
@@ -69,7 +69,7 @@ impl Visited {
     }
 }
 
-impl Looks {
+impl Rescans {
     /// Records the state in which the directory `path` was listed.
     pub(super) fn visit(&mut self, scanned: &Scanned, path: &[u8]) {
         let (place, stat) = (scanned.dir.place(), &scanned.stat);

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use crate::base::error_kind::chain;
 use crate::base::ids::{ObjectHash, SnapshotId};
-use crate::maintain::check::Checking;
+use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::{Findings, NO_LOSS};
 use crate::maintain::check::segments::{Published, SEGMENT_ADVICE, Sessions};
@@ -38,11 +38,11 @@ struct Link {
 
 /// Reads every snapshot and checks the chains; returns the intact snapshots, oldest first.
 pub fn check_snapshots(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     published: &Published,
     findings: &mut Findings,
 ) -> Result<Vec<Snapshot>, CheckError> {
-    let repository = checking.repository.repository();
+    let repository = context.repository.repository();
     let visibility =
         Visibility::read(repository.client(), repository.keyring()).map_err(SnapshotError::from)?;
     let mut missing = visibility.ledger.clone();
@@ -50,7 +50,7 @@ pub fn check_snapshots(
     let mut hosts: BTreeMap<String, Vec<Link>> = BTreeMap::new();
     let mut damaged_hosts: HashSet<String> = HashSet::new();
     for entry in listed {
-        checking.check()?;
+        context.check()?;
         missing.remove(&entry.id);
         let key = snapshot_key(&entry.host, &entry.id);
         match entry.snapshot {
@@ -82,9 +82,9 @@ pub fn check_snapshots(
     }
     for (host, links) in &hosts {
         let has_damaged = damaged_hosts.contains(host);
-        check_chain(host, links, has_damaged, &visibility, checking.repository.damage(), findings);
+        check_chain(host, links, has_damaged, &visibility, context.repository.damage(), findings);
     }
-    check_heads(checking, &hosts, &damaged_hosts, &visibility, findings);
+    check_heads(context, &hosts, &damaged_hosts, &visibility, findings);
     let is_idle = findings.counts.sessions == 0 && visibility.epoch.doomed.is_none();
     if hosts.is_empty() && damaged_hosts.is_empty() && is_idle && !published.described.is_empty() {
         let what = "the repository has data, but no snapshot";
@@ -212,16 +212,16 @@ fn lost_since(accepted: Option<&BTreeSet<String>>, links: &[Link], settled: u64)
 
 /// Detects truncated chains, which only a machine that remembers the chain's head can do.
 fn check_heads(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     hosts: &BTreeMap<String, Vec<Link>>,
     damaged: &HashSet<String>,
     visibility: &Visibility,
     findings: &mut Findings,
 ) {
-    if checking.is_past {
+    if context.is_past {
         return;
     }
-    for (host, head) in chain::remembered(&checking.repository.repository().history_dir()) {
+    for (host, head) in chain::remembered(&context.repository.repository().history_dir()) {
         let links = hosts.get(&host).map_or(&[][..], Vec::as_slice);
         let is_there = links.iter().any(|link| link.hash == head.hash);
         if damaged.contains(&host) || is_there || visibility.is_void(&head.id, head.epoch) {

@@ -9,7 +9,7 @@ use crate::base::ids::PackName;
 use crate::base::limits;
 use crate::index::rows::PackRow;
 use crate::index::segment::SegmentRows;
-use crate::maintain::check::Checking;
+use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::pack::reader::pack_key;
 use crate::repo::copies::sound_directory;
@@ -20,28 +20,28 @@ use crate::sys::process;
 
 /// Verifies and re-indexes `packs`, skipping damaged and cold ones. Returns the number re-indexed, or 0 if
 /// publishing fails, as it does in a read-only repository.
-pub fn mend(checking: &Checking<'_>, packs: &[PackName]) -> Result<usize, CheckError> {
+pub fn mend(context: &Context<'_>, packs: &[PackName]) -> Result<usize, CheckError> {
     let known: HashMap<PackName, PackRow> =
-        checking.repository.index().packs().into_iter().map(|pack| (pack.name, pack)).collect();
+        context.repository.index().packs().into_iter().map(|pack| (pack.name, pack)).collect();
     let mut rows = SegmentRows::default();
     let mut count = 0;
     for pack in packs.iter().filter_map(|name| known.get(name)) {
-        checking.check()?;
-        if !add(checking, pack, &mut rows)? {
+        context.check()?;
+        if !add(context, pack, &mut rows)? {
             continue;
         }
         count += 1;
-        if rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS && publish(checking, &mut rows).is_err() {
+        if rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS && publish(context, &mut rows).is_err() {
             return Ok(0);
         }
     }
-    let is_published = rows.packs.is_empty() || publish(checking, &mut rows).is_ok();
+    let is_published = rows.packs.is_empty() || publish(context, &mut rows).is_ok();
     Ok(if is_published { count } else { 0 })
 }
 
 /// Adds the contents of `pack` to `rows` if all its chunks are intact.
-fn add(checking: &Checking<'_>, pack: &PackRow, rows: &mut SegmentRows) -> Result<bool, CheckError> {
-    let repository = checking.repository.repository();
+fn add(context: &Context<'_>, pack: &PackRow, rows: &mut SegmentRows) -> Result<bool, CheckError> {
+    let repository = context.repository.repository();
     let key = Key::new(pack_key(&pack.name))?;
     let Ok(body) = repository.client().get_bounded(&key, limits::PACK_MAX_BYTES) else {
         return Ok(false);
@@ -50,14 +50,14 @@ fn add(checking: &Checking<'_>, pack: &PackRow, rows: &mut SegmentRows) -> Resul
     Ok(sound.is_ok_and(|directory| directory.map(|directory| rows.add_pack(*pack, &directory)).is_some()))
 }
 
-pub(super) fn publish(checking: &Checking<'_>, rows: &mut SegmentRows) -> Result<(), SessionError> {
-    let repository = checking.repository.repository();
+pub(super) fn publish(context: &Context<'_>, rows: &mut SegmentRows) -> Result<(), SessionError> {
+    let repository = context.repository.repository();
     let (client, keyring) = (repository.client(), repository.keyring());
     let host = match keyring.host() {
         "*" => host_for_key(&process::host_name()),
         host => host.to_owned(),
     };
-    let session = Session::begin(client, keyring, &host, checking.now)?;
+    let session = Session::begin(client, keyring, &host, context.now)?;
     let published = session.publish(keyring, rows);
     session.abandon();
     *rows = SegmentRows::default();

@@ -65,7 +65,7 @@ pub struct CheckOptions {
 }
 
 #[derive(Clone, Copy)]
-pub struct Checking<'a> {
+pub struct Context<'a> {
     pub repository: &'a IndexedRepository,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
@@ -77,7 +77,7 @@ pub struct Checking<'a> {
     pub is_past: bool,
 }
 
-impl Checking<'_> {
+impl Context<'_> {
     /// Fails if an interrupt was requested.
     pub fn check(&self) -> Result<(), CheckError> {
         if self.interrupt.is_set() { Err(CheckError::Interrupted) } else { Ok(()) }
@@ -86,14 +86,14 @@ impl Checking<'_> {
 
 /// Checks the repository. Damage appears in the report; an error means that the check could not be
 /// completed, for example because the store is unreachable.
-pub fn check(checking: &Checking<'_>, options: &CheckOptions) -> Result<CheckReport, CheckError> {
+pub fn check(context: &Context<'_>, options: &CheckOptions) -> Result<CheckReport, CheckError> {
     let (mut progress, mut reloaded) = (Progress::default(), None);
     loop {
-        let repository = reloaded.as_ref().unwrap_or(checking.repository);
-        if let Some(report) = check_once(&Checking { repository, ..*checking }, options, &mut progress)? {
+        let repository = reloaded.as_ref().unwrap_or(context.repository);
+        if let Some(report) = check_once(&Context { repository, ..*context }, options, &mut progress)? {
             return Ok(report);
         }
-        let loaded = checking.repository.repository().clone().load_index();
+        let loaded = context.repository.repository().clone().load_index();
         reloaded = Some(loaded.map_err(|error| CheckError::Reload(Box::new(error)))?);
     }
 }
@@ -101,25 +101,25 @@ pub fn check(checking: &Checking<'_>, options: &CheckOptions) -> Result<CheckRep
 /// Makes one pass. Returns `None` if a listed pack has vanished: a concurrent prune may have moved its chunks
 /// to packs that only a newer index lists.
 fn check_once(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     options: &CheckOptions,
     progress: &mut Progress,
 ) -> Result<Option<CheckReport>, CheckError> {
     let mut findings = Findings::default();
     let mut damage = Damage::default();
-    checking.monitor.event(Event::Stage("checking objects"));
-    let listing = objects::check_objects(checking, &mut findings)?;
-    checking.monitor.event(Event::Stage("checking the index"));
-    checking.repository.index().verify().map_err(|error| CheckError::Read(error.into()))?;
-    let published = segments::check_segments(checking, &listing, &mut findings)?;
-    objects::check_packs(checking, &listing, &mut findings, &mut damage);
-    let mut verified = known_readings(checking, &mut findings);
+    context.monitor.event(Event::Stage("checking objects"));
+    let listing = objects::check_objects(context, &mut findings)?;
+    context.monitor.event(Event::Stage("checking the index"));
+    context.repository.index().verify().map_err(|error| CheckError::Read(error.into()))?;
+    let published = segments::check_segments(context, &listing, &mut findings)?;
+    objects::check_packs(context, &listing, &mut findings, &mut damage);
+    let mut verified = known_readings(context, &mut findings);
     verified.retain(|pack| listing.packs.contains_key(pack));
-    let snapshots = match checking.repository.identities(ChunkKind::Meta) {
+    let snapshots = match context.repository.identities(ChunkKind::Meta) {
         _ if options.is_shard => None,
         Ok(_) => {
-            checking.monitor.event(Event::Stage("checking snapshots"));
-            Some(chains::check_snapshots(checking, &published, &mut findings)?)
+            context.monitor.event(Event::Stage("checking snapshots"));
+            Some(chains::check_snapshots(context, &published, &mut findings)?)
         }
         Err(error) => {
             findings.unchecked(format!("snapshots and trees: {}", chain(&error)));
@@ -128,34 +128,34 @@ fn check_once(
         }
     };
     if !options.is_shard {
-        records::check_records(checking, options.read_data == ReadData::All, &mut findings)?;
+        records::check_records(context, options.read_data == ReadData::All, &mut findings)?;
     }
     let vanished = progress.vanished.len();
     let fresh =
-        packs::read_packs(checking, options, &listing, &mut findings, &mut damage, &verified, progress)?;
+        packs::read_packs(context, options, &listing, &mut findings, &mut damage, &verified, progress)?;
     if progress.vanished.len() > vanished {
         return Ok(None);
     }
     verified.extend(&fresh);
-    let coverage = selection::measure(checking, options, &listing, &verified);
-    let (known, readings) = (checking.repository.damage(), Readings { coverage, verified, fresh });
+    let coverage = selection::measure(context, options, &listing, &verified);
+    let (known, readings) = (context.repository.damage(), Readings { coverage, verified, fresh });
     if options.is_shard {
         return Ok(Some(findings.finish(damage.known(known, &listing.packs), readings)));
     }
-    packs::recall(checking, &listing, &mut findings, &mut damage);
+    packs::recall(context, &listing, &mut findings, &mut damage);
     let used = match &snapshots {
         Some(snapshots) => {
-            checking.monitor.event(Event::Stage("checking trees"));
-            Some(trees::check_trees(checking, snapshots, &mut damage, &mut findings)?)
+            context.monitor.event(Event::Stage("checking trees"));
+            Some(trees::check_trees(context, snapshots, &mut damage, &mut findings)?)
         }
         None => None,
     };
     if used.is_some() {
-        thin::check_thin(checking, &mut findings)?;
+        thin::check_thin(context, &mut findings)?;
     }
-    let may_mend = options.read_data == ReadData::All && !checking.is_past;
+    let may_mend = options.read_data == ReadData::All && !context.is_past;
     let lacks_index = objects::check_strays(
-        checking,
+        context,
         &listing,
         &published.described,
         used.as_ref(),
@@ -169,8 +169,8 @@ fn check_once(
 }
 
 /// The packs that earlier checks have read completely.
-fn known_readings(checking: &Checking<'_>, findings: &mut Findings) -> VerifiedPacks {
-    let repository = checking.repository.repository();
+fn known_readings(context: &Context<'_>, findings: &mut Findings) -> VerifiedPacks {
+    let repository = context.repository.repository();
     VerifiedPacks::load(repository.client(), repository.keyring()).unwrap_or_else(|error| {
         findings.remark(format!("{error}; every pack counts as never read"));
         VerifiedPacks::default()

@@ -7,7 +7,7 @@ use crate::base::ids::{PackName, SegmentName, SnapshotId};
 use crate::base::limits;
 use crate::index::rows::PackRow;
 use crate::index::segment::segment_name;
-use crate::maintain::check::Checking;
+use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::mend::mend;
 use crate::maintain::check::places::Damage;
@@ -42,13 +42,13 @@ pub struct Listing {
 }
 
 /// Lists all objects, and checks those that are not packs, segments or snapshots.
-pub fn check_objects(checking: &Checking<'_>, findings: &mut Findings) -> Result<Listing, CheckError> {
-    let client = checking.repository.repository().client();
+pub fn check_objects(context: &Context<'_>, findings: &mut Findings) -> Result<Listing, CheckError> {
+    let client = context.repository.repository().client();
     let mut listing = Listing::default();
     let mut unknown = 0;
     let listed = client.list("")?;
     for meta in &listed {
-        checking.check()?;
+        context.check()?;
         let key = meta.key.as_str();
         if let Some(name) = pack_name(key) {
             listing.packs.insert(name, meta.size);
@@ -57,7 +57,7 @@ pub fn check_objects(checking: &Checking<'_>, findings: &mut Findings) -> Result
         } else if let Some(name) = key.strip_prefix("keys/").and_then(|name| name.strip_suffix(".age")) {
             check_slot(meta, name, findings);
         } else if let Some((_, id)) = parse_session_key(key) {
-            check_session(checking, meta, id, findings)?;
+            check_session(context, meta, id, findings)?;
         } else if !is_known(key) {
             unknown += 1;
             if unknown <= UNKNOWN_MAX {
@@ -69,13 +69,13 @@ pub fn check_objects(checking: &Checking<'_>, findings: &mut Findings) -> Result
     if unknown > UNKNOWN_MAX {
         findings.remark(format!("{unknown} objects have unknown names; the first {UNKNOWN_MAX} are listed"));
     }
-    spares::check_spares(checking, &listed, findings)?;
+    spares::check_spares(context, &listed, findings)?;
     if findings.counts.slots == 0 {
         let advice = "the key slots were deleted: `lifeboat key add` makes new ones while a slot is still \
                       open somewhere, or use the exported key";
         findings.damage("no-slot", "keys/", "there is no key slot: nobody can open the repository", advice);
     }
-    listing.standing = check_epoch(checking, findings)?;
+    listing.standing = check_epoch(context, findings)?;
     findings.counts.packs = listing.packs.len() as u64;
     findings.counts.segments = listing.segments.len() as u64;
     Ok(listing)
@@ -101,13 +101,13 @@ fn check_slot(meta: &ObjectMeta, name: &str, findings: &mut Findings) {
 }
 
 fn check_session(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     meta: &ObjectMeta,
     id: SnapshotId,
     findings: &mut Findings,
 ) -> Result<(), CheckError> {
     let key = meta.key.as_str();
-    let repository = checking.repository.repository();
+    let repository = context.repository.repository();
     let body = match repository.client().get_bounded(&meta.key, limits::RECORD_MAX_BYTES) {
         Ok(body) => body,
         // The session has ended since the listing.
@@ -125,7 +125,7 @@ fn check_session(
         Err(error) => Some(error.to_string()),
         Ok((record, _)) if id != record.id => Some("it is the record of another session".to_owned()),
         Ok((record, _)) => {
-            let age_seconds = checking.now.seconds.saturating_sub(record.started.seconds);
+            let age_seconds = context.now.seconds.saturating_sub(record.started.seconds);
             if age_seconds > STALE_SECONDS {
                 findings.remark(format!(
                     "{key}: host {} began a backup {} days ago that has not ended; if none is running \
@@ -146,8 +146,8 @@ fn check_session(
 
 const SESSION_ADVICE: &str = "wait until no backup runs, then delete the object";
 
-fn check_epoch(checking: &Checking<'_>, findings: &mut Findings) -> Result<Standing, CheckError> {
-    let repository = checking.repository.repository();
+fn check_epoch(context: &Context<'_>, findings: &mut Findings) -> Result<Standing, CheckError> {
+    let repository = context.repository.repository();
     match standing(repository.client(), repository.keyring()) {
         Ok(standing) => {
             findings.counts.condemned_packs = standing.excluded.len() as u64;
@@ -163,8 +163,8 @@ fn check_epoch(checking: &Checking<'_>, findings: &mut Findings) -> Result<Stand
 }
 
 /// Compares the packs in the index with those in the store.
-pub fn check_packs(checking: &Checking<'_>, listing: &Listing, findings: &mut Findings, damage: &mut Damage) {
-    let index = checking.repository.index();
+pub fn check_packs(context: &Context<'_>, listing: &Listing, findings: &mut Findings, damage: &mut Damage) {
+    let index = context.repository.index();
     let undescribed = index.undescribed();
     let Standing { epoch, excluded } = &listing.standing;
     // Garbage collection removes packs from the segments, but this machine's cache may still have them.
@@ -187,7 +187,7 @@ pub fn check_packs(checking: &Checking<'_>, listing: &Listing, findings: &mut Fi
 /// Reports packs that no segment describes: as damage if they are in `used`, otherwise as a warning.
 /// Re-indexes the used packs if `may_mend`. Returns true if snapshots need any of the reported packs.
 pub fn check_strays(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     listing: &Listing,
     described: &HashSet<PackName>,
     used: Option<&HashSet<PackName>>,
@@ -210,7 +210,7 @@ pub fn check_strays(
             "packs that snapshots need are",
         );
         let what = format!("{count} in no segment of the index");
-        let mended = if may_mend { mend(checking, &needed)? } else { 0 };
+        let mended = if may_mend { mend(context, &needed)? } else { 0 };
         let advice = if mended == needed.len() { "" } else { NEEDED_ADVICE };
         let id = findings.damage("pack-unindexed", "packs/", what, advice);
         let text = match mended {

@@ -24,8 +24,8 @@ use crate::maintain::check::objects::{Listing, PACK_ADVICE};
 use crate::maintain::check::places::Damage;
 use crate::maintain::check::report::Findings;
 use crate::maintain::check::rows::{self, Difference, Sums};
-use crate::maintain::check::vouch::Vouching;
-use crate::maintain::check::{CheckOptions, Checking, ReadData, selection};
+use crate::maintain::check::vouch::VerifiedList;
+use crate::maintain::check::{CheckOptions, Context, ReadData, selection};
 use crate::pack::directory::{Block, Directory, TRAILER_BYTES, Trailer};
 use crate::pack::reader::pack_key;
 use crate::repo::damage::{WHOLE, part_of_block, part_of_chunk};
@@ -40,6 +40,7 @@ use crate::text::format;
 /// Memory budget for packs, encrypted plus decrypted; a larger pack is read alone.
 const BUDGET_BYTES: u64 = 512 << 20;
 
+#[derive(Clone)]
 enum Fault {
     /// The pack is in cold storage and cannot be read. This is not damage.
     Cold,
@@ -65,18 +66,24 @@ struct Read {
 /// The results that a check keeps when it starts over.
 #[derive(Default)]
 pub struct Progress {
-    /// Packs that were read without any finding, with their numbers of chunks.
-    intact: HashMap<PackName, u64>,
+    /// Packs that were read, with their numbers of chunks and their faults. There may be no time left to find
+    /// the faults again.
+    read: HashMap<PackName, (u64, Vec<Fault>)>,
     /// Packs that were listed, but gone when read.
     pub vanished: BTreeSet<PackName>,
 }
 
 impl Progress {
+    fn recall(&self, pack: &PackRow) -> Read {
+        let (chunks, faults) = self.read.get(&pack.name).cloned().unwrap_or_default();
+        Read { chunks, faults, ..Read::of(pack) }
+    }
+
     fn note(&mut self, read: &Read) {
         if read.has_vanished {
             self.vanished.insert(read.pack);
-        } else if read.faults.is_empty() {
-            self.intact.insert(read.pack, read.chunks);
+        } else {
+            self.read.insert(read.pack, (read.chunks, read.faults.clone()));
         }
     }
 }
@@ -86,7 +93,7 @@ const LIES_ADVICE: &str = "readers work around that; if a key was stolen, remove
 
 /// Reads the packs selected by `options` and `verified`; returns the intact ones.
 pub fn read_packs(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     options: &CheckOptions,
     listing: &Listing,
     findings: &mut Findings,
@@ -97,29 +104,32 @@ pub fn read_packs(
     if options.read_data == ReadData::None {
         return Ok(VerifiedPacks::default());
     }
-    checking.monitor.event(Event::Stage("reading packs"));
-    let mut chosen = selection::choose(checking, options, listing, verified);
+    context.monitor.event(Event::Stage("reading packs"));
+    let mut chosen = selection::choose(context, options, listing, verified);
     chosen.retain(|pack| damage.of_pack(&pack.name).is_none());
-    let vouching = Vouching::new(checking);
+    let vouching = VerifiedList::new(context);
     for (kind, what) in [(ChunkKind::Data, "contents of files"), (ChunkKind::Meta, "packs of trees")] {
-        if let Err(error) = checking.repository.identities(kind) {
+        if let Err(error) = context.repository.identities(kind) {
             findings.unchecked(format!("{what}: {}", chain(&error)));
             chosen.retain(|pack| pack.kind != kind);
         }
     }
-    leave_cold(checking, &mut chosen, findings)?;
+    leave_cold(context, &mut chosen, findings)?;
     let bytes = chosen.iter().map(|pack| pack.sealed_len).fold(0, u64::saturating_add);
-    checking.monitor.event(Event::Total { files: chosen.len() as u64, bytes });
-    let sums = rows::index_sums(checking);
+    context.monitor.event(Event::Total { files: chosen.len() as u64, bytes });
+    let sums = rows::index_sums(context);
     let mut sound = VerifiedPacks::default();
-    for pack in chosen.extract_if(.., |pack| progress.intact.contains_key(&pack.name)) {
-        sound.add(pack.name, checking.now);
-        take(checking, Read { chunks: progress.intact[&pack.name], ..Read::of(&pack) }, findings, damage);
+    for pack in chosen.extract_if(.., |pack| progress.read.contains_key(&pack.name)) {
+        let read = progress.recall(&pack);
+        if read.is_sound() {
+            sound.add(pack.name, context.now);
+        }
+        take(context, read, findings, damage);
     }
     let results = Mutex::new((findings, damage, progress, sound, Ok(())));
     let budget = Budget::new(BUDGET_BYTES);
     parallel::for_each(
-        checking.threads,
+        context.threads,
         chosen.len(),
         1,
         || (),
@@ -128,29 +138,28 @@ pub fn read_packs(
                 return false;
             }
             let pack = &chosen[at];
-            let result = checking.check().and_then(|()| {
+            let result = context.check().and_then(|()| {
                 let _held = budget.take(pack.sealed_len.saturating_mul(2));
-                read_pack(checking, pack, &sums)
+                read_pack(context, pack, &sums)
             });
-            let sound_directory =
-                result.as_ref().ok().filter(|read| read.is_sound()).and_then(|read| read.directory.as_ref());
+            let sound_directory = result.as_ref().ok().and_then(Read::sound_directory);
             if let Some(directory) = sound_directory {
-                vouching.add(checking, pack, directory);
+                vouching.add(context, pack, directory);
             }
             let mut results = results.lock().unwrap_or_else(PoisonError::into_inner);
             let (findings, damage, progress, sound, outcome) = &mut *results;
             if sound_directory.is_some() {
-                sound.add(pack.name, checking.now);
+                sound.add(pack.name, context.now);
             }
             match result.inspect(|read| progress.note(read)) {
-                Ok(read) => take(checking, read, findings, damage),
+                Ok(read) => take(context, read, findings, damage),
                 Err(error) => *outcome = Err(error),
             }
             outcome.is_ok()
         },
     );
     let (findings, .., sound, outcome) = results.into_inner().unwrap_or_else(PoisonError::into_inner);
-    vouching.finish(checking, findings);
+    vouching.finish(context, findings);
     outcome.map(|()| sound)
 }
 
@@ -160,6 +169,10 @@ impl Read {
         Self { pack, bytes, chunks: 0, faults: Vec::new(), has_vanished: false, directory: None }
     }
 
+    fn sound_directory(&self) -> Option<&Directory> {
+        self.directory.as_ref().filter(|_| self.is_sound())
+    }
+
     /// True if every chunk of the pack is intact, even if the index disagrees.
     fn is_sound(&self) -> bool {
         self.faults.iter().all(|fault| matches!(fault, Fault::Index(_)))
@@ -167,8 +180,8 @@ impl Read {
 }
 
 /// Reports packs that an earlier check found damaged and this one has not read.
-pub fn recall(checking: &Checking<'_>, listing: &Listing, findings: &mut Findings, damage: &mut Damage) {
-    for (pack, bad) in &checking.repository.damage().packs {
+pub fn recall(context: &Context<'_>, listing: &Listing, findings: &mut Findings, damage: &mut Damage) {
+    for (pack, bad) in &context.repository.damage().packs {
         if damage.has_read(pack) || damage.of_pack(pack).is_some() || !listing.packs.contains_key(pack) {
             continue;
         }
@@ -181,12 +194,12 @@ pub fn recall(checking: &Checking<'_>, listing: &Listing, findings: &mut Finding
 
 /// Skips and reports packs in cold storage, which need a paid retrieval before they can be read.
 fn leave_cold(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     chosen: &mut Vec<PackRow>,
     findings: &mut Findings,
 ) -> Result<(), CheckError> {
     let names: Vec<PackName> = chosen.iter().map(|pack| pack.name).collect();
-    let warmth = checking.repository.warmth(&names)?;
+    let warmth = context.repository.warmth(&names)?;
     let mut is_warm = warmth.iter().map(|warmth| *warmth == Warmth::Warm);
     let before = chosen.len();
     let mut bytes = 0u64;
@@ -205,11 +218,11 @@ fn leave_cold(
     Ok(())
 }
 
-fn take(checking: &Checking<'_>, read: Read, findings: &mut Findings, damage: &mut Damage) {
+fn take(context: &Context<'_>, read: Read, findings: &mut Findings, damage: &mut Damage) {
     findings.counts.packs_read += 1;
     findings.counts.pack_bytes_read += read.bytes;
     findings.counts.chunks_read += read.chunks;
-    checking.monitor.event(Event::Advance { files: 1, bytes: read.bytes });
+    context.monitor.event(Event::Advance { files: 1, bytes: read.bytes });
     let key = pack_key(&read.pack);
     let mut of_chunks = None;
     if !read.faults.iter().any(|fault| matches!(fault, Fault::Cold)) {
@@ -276,13 +289,13 @@ enum Unread {
     Damaged(CryptoError),
 }
 
-fn read_pack(checking: &Checking<'_>, pack: &PackRow, sums: &Sums) -> Result<Read, CheckError> {
+fn read_pack(context: &Context<'_>, pack: &PackRow, sums: &Sums) -> Result<Read, CheckError> {
     let mut read = Read::of(pack);
     let key = pack_key(&pack.name);
-    checking.monitor.event(Event::Current(&key));
-    let client = checking.repository.repository().client();
+    context.monitor.event(Event::Current(&key));
+    let client = context.repository.repository().client();
     let whole = |code, what: String| Fault::Whole(code, what);
-    let identities = match checking.repository.identities(pack.kind) {
+    let identities = match context.repository.identities(pack.kind) {
         Ok(identities) => identities,
         Err(error) => return Err(CheckError::Read(error.into())),
     };
@@ -309,12 +322,12 @@ fn read_pack(checking: &Checking<'_>, pack: &PackRow, sums: &Sums) -> Result<Rea
             return Ok(read);
         }
         Err(Unread::Store(error)) => return Err(error.into()),
-        Err(Unread::Damaged(error)) => match whole_from_copies(checking, pack, &object_key, identities) {
+        Err(Unread::Damaged(error)) => match whole_from_copies(context, pack, &object_key, identities) {
             Some(plain) => plain,
             None => {
                 read.faults.push(whole("pack-damaged", format!("it does not decrypt: {}", chain(&error))));
                 // Blocks before and after the damaged part may still be intact.
-                read_pieces(checking, pack, &mut read);
+                read_pieces(context, pack, &mut read);
                 return Ok(read);
             }
         },
@@ -324,10 +337,10 @@ fn read_pack(checking: &Checking<'_>, pack: &PackRow, sums: &Sums) -> Result<Rea
             read.faults.push(whole("pack-swapped", "it has the wrong kind of chunks".into()));
         }
         Ok(directory) => {
-            if let Some(difference) = rows::compare(checking, &pack.name, &directory, sums) {
+            if let Some(difference) = rows::compare(context, &pack.name, &directory, sums) {
                 read.faults.push(Fault::Index(difference));
             }
-            check_blocks(checking, &directory, &plain, &mut read)?;
+            check_blocks(context, &directory, &plain, &mut read)?;
             read.directory = Some(directory);
         }
         Err(what) => read.faults.push(whole("pack-damaged", what)),
@@ -338,7 +351,7 @@ fn read_pack(checking: &Checking<'_>, pack: &PackRow, sums: &Sums) -> Result<Rea
 /// Heals a damaged pack from an intact replica. Returns the plaintext only if every bad copy was replaced,
 /// since otherwise damage remains. The replacement has already been reported.
 fn whole_from_copies(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     pack: &PackRow,
     key: &Key,
     identities: &[Identity],
@@ -347,7 +360,7 @@ fn whole_from_copies(
         let plain = sealed::open(identities, body).ok().filter(|_| body.len() as u64 == pack.sealed_len)?;
         directory_of(&plain).is_ok().then_some(plain)
     };
-    let client = checking.repository.repository().client();
+    let client = context.repository.repository().client();
     let rescued = client.heal(key, pack.sealed_len, &|body| whole(body).is_some())?;
     whole(&rescued.body).filter(|_| rescued.is_everywhere)
 }
@@ -370,7 +383,7 @@ fn directory_of(plain: &[u8]) -> Result<Directory, String> {
 }
 
 fn check_blocks(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     directory: &Directory,
     plain: &[u8],
     read: &mut Read,
@@ -378,12 +391,12 @@ fn check_blocks(
     let mut decompressor = new_decompressor()?;
     let mut raw = Vec::new();
     for block in &directory.blocks {
-        checking.check()?;
+        context.check()?;
         let start = block.offset as usize;
         // `Directory::decode` has checked that the blocks fill the pack up to the directory.
         let frame = &plain[start..start + block.frame_len as usize];
         match decompressor.decompress_into(frame, block.raw_len as usize, &mut raw) {
-            Ok(()) => check_chunks(checking, directory.kind, block, &raw, read),
+            Ok(()) => check_chunks(context, directory.kind, block, &raw, read),
             Err(error) => read.faults.push(Fault::Block(block.offset, chain(&error))),
         }
     }
@@ -394,11 +407,11 @@ fn new_decompressor() -> Result<Decompressor, CheckError> {
     Decompressor::new().map_err(|error| CheckError::Read(crate::repo::read::ReadError::Setup(error)))
 }
 
-fn check_chunks(checking: &Checking<'_>, kind: ChunkKind, block: &Block, raw: &[u8], read: &mut Read) {
+fn check_chunks(context: &Context<'_>, kind: ChunkKind, block: &Block, raw: &[u8], read: &mut Read) {
     let mut start = 0;
     for (id, len) in &block.chunks {
         let end = start + *len as usize;
-        if !checking.repository.verify(kind, id, &raw[start..end]) {
+        if !context.repository.verify(kind, id, &raw[start..end]) {
             read.faults.push(Fault::Chunk(*id));
         }
         read.chunks += 1;
@@ -407,10 +420,10 @@ fn check_chunks(checking: &Checking<'_>, kind: ChunkKind, block: &Block, raw: &[
 }
 
 /// Finds the intact blocks of a damaged pack, so that not everything in it counts as lost.
-fn read_pieces(checking: &Checking<'_>, pack: &PackRow, read: &mut Read) {
-    let repository = checking.repository;
+fn read_pieces(context: &Context<'_>, pack: &PackRow, read: &mut Read) {
+    let repository = context.repository;
     let mut bad: Vec<(u32, String)> = Vec::new();
-    for place in places_of_blocks(checking, pack) {
+    for place in places_of_blocks(context, pack) {
         if let Err(error) = repository.read_block(&place) {
             bad.push((place.block_offset, chain(&error)));
         }
@@ -422,8 +435,8 @@ fn read_pieces(checking: &Checking<'_>, pack: &PackRow, read: &mut Read) {
 }
 
 /// The blocks of a pack from its own directory, or from the index if the directory is damaged.
-fn places_of_blocks(checking: &Checking<'_>, pack: &PackRow) -> Vec<Location> {
-    let repository = checking.repository;
+fn places_of_blocks(context: &Context<'_>, pack: &PackRow) -> Vec<Location> {
+    let repository = context.repository;
     let directory = repository
         .pack_reader(&pack.name, pack.kind, pack.sealed_len)
         .ok()

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use crate::base::error_kind::{ErrorKind, chain};
-use crate::maintain::check::Checking;
+use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
 use crate::repo::evidence::{self, EVIDENCE_PREFIX, EvidenceError, RUNBOOKS_PREFIX};
@@ -21,22 +21,22 @@ const ADVICE: &str = "put the object back from another copy of the repository, o
 
 /// Reads and verifies all runbooks and, if `reads_evidence`, every other record.
 pub fn check_records(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     reads_evidence: bool,
     findings: &mut Findings,
 ) -> Result<(), CheckError> {
-    let repository = checking.repository.repository();
+    let repository = context.repository.repository();
     let (client, keyring) = (repository.client(), repository.keyring());
     let mut keys: Vec<Key> = Vec::new();
     for prefix in [RUNBOOKS_PREFIX, EVIDENCE_PREFIX].into_iter().take(1 + usize::from(reads_evidence)) {
         keys.extend(client.list(prefix)?.into_iter().map(|meta| meta.key));
     }
-    if !checking.is_past {
+    if !context.is_past {
         let published = keys.iter().map(Key::as_str).filter(|key| key.starts_with(RUNBOOKS_PREFIX));
         check_noted(&repository.history_dir(), &published.collect(), findings);
     }
     let read = parallel::map(READERS, &keys, |key| {
-        if checking.interrupt.is_set() {
+        if context.interrupt.is_set() {
             return Err(CheckError::Interrupted);
         }
         Ok(evidence::get::<serde_json::Value>(client, keyring, key).err())

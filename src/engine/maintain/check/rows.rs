@@ -6,14 +6,14 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::base::ids::{ChunkId, PackName};
-use crate::maintain::check::Checking;
+use crate::maintain::check::Context;
 use crate::pack::directory::Directory;
 
 /// A checksum of each pack's rows in the index: their number, and the sum of their hashes.
 pub type Sums = HashMap<PackName, (u64, u64)>;
 
 /// A mismatch between the index and a pack.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Difference {
     /// Number of the pack's chunks that the index omits or lists at the wrong position.
     pub missing: usize,
@@ -21,9 +21,9 @@ pub struct Difference {
     pub invented: Vec<ChunkId>,
 }
 
-pub fn index_sums(checking: &Checking<'_>) -> Sums {
+pub fn index_sums(context: &Context<'_>) -> Sums {
     let mut sums = Sums::new();
-    checking.repository.index().for_each(|id, place| {
+    context.repository.index().for_each(|id, place| {
         let (count, sum) = sums.entry(place.pack).or_default();
         *count += 1;
         *sum = sum.wrapping_add(mark(id, place.block_offset, place.offset, place.len));
@@ -43,7 +43,7 @@ fn mark(id: &ChunkId, block: u32, offset: u32, len: u32) -> u64 {
 
 /// Compares the rows of `pack` with its directory; `None` if they agree.
 pub fn compare(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     pack: &PackName,
     directory: &Directory,
     sums: &Sums,
@@ -67,7 +67,7 @@ pub fn compare(
         return None;
     }
     let (mut seen, mut wrong) = (HashSet::new(), HashSet::new());
-    checking.repository.index().for_each(|id, place| {
+    context.repository.index().for_each(|id, place| {
         let row = (*id, place.block_offset, place.offset, place.len);
         if place.pack == *pack {
             if held.contains(&row) {

@@ -9,7 +9,7 @@ use crate::base::limits;
 use crate::base::monitor::Event;
 use crate::index::rows::Location;
 use crate::index::segment::{Segment, decode_segment, segment_key};
-use crate::maintain::check::Checking;
+use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::objects::Listing;
 use crate::maintain::check::report::Findings;
@@ -44,7 +44,7 @@ pub struct Published {
 }
 
 pub fn check_segments(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     listing: &Listing,
     findings: &mut Findings,
 ) -> Result<Published, CheckError> {
@@ -52,13 +52,13 @@ pub fn check_segments(
     let mut is_cache_right = true;
     let mut is_merged = listing.standing.epoch.settled > 0;
     let bytes = listing.segments.iter().map(|(_, size)| size).sum();
-    checking.monitor.event(Event::Total { files: listing.segments.len() as u64, bytes });
+    context.monitor.event(Event::Total { files: listing.segments.len() as u64, bytes });
     for (name, size) in &listing.segments {
-        checking.check()?;
+        context.check()?;
         let key = segment_key(name);
-        checking.monitor.event(Event::Current(&key));
-        if let Some((segment, hash)) = read_segment(checking, &key, findings)? {
-            is_cache_right &= compare_with_cache(checking, listing, &key, &segment, findings)?;
+        context.monitor.event(Event::Current(&key));
+        if let Some((segment, hash)) = read_segment(context, &key, findings)? {
+            is_cache_right &= compare_with_cache(context, listing, &key, &segment, findings)?;
             described.extend(segment.rows.packs.iter().map(|pack| pack.name));
             let header = &segment.header;
             if header.publisher.is_some() {
@@ -69,10 +69,10 @@ pub fn check_segments(
             let link = Link { name: *name, number: header.number, previous: header.previous, hash };
             sessions.entry(header.session).or_default().push(link);
         }
-        checking.monitor.event(Event::Advance { files: 1, bytes: *size });
+        context.monitor.event(Event::Advance { files: 1, bytes: *size });
     }
     if !is_cache_right {
-        checking.repository.index().rebuild().map_err(|error| CheckError::Read(error.into()))?;
+        context.repository.index().rebuild().map_err(|error| CheckError::Read(error.into()))?;
         findings.remark("this machine's cache of the index was wrong and was rebuilt".into());
     }
     for links in sessions.values_mut() {
@@ -85,11 +85,11 @@ pub fn check_segments(
 }
 
 fn read_segment(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     key: &str,
     findings: &mut Findings,
 ) -> Result<Option<(Segment, ObjectHash)>, CheckError> {
-    let repository = checking.repository.repository();
+    let repository = context.repository.repository();
     let mut damaged = |what: String| {
         let id = findings.damage("segment-damaged", key, what, SEGMENT_ADVICE);
         findings.explain(id, "packs that only this segment describes must be searched one by one");
@@ -119,13 +119,13 @@ fn read_segment(
 
 /// Checks that the index on this machine, which may come from the cache, agrees with `segment`.
 fn compare_with_cache(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     listing: &Listing,
     key: &str,
     segment: &Segment,
     findings: &mut Findings,
 ) -> Result<bool, CheckError> {
-    let index = checking.repository.index();
+    let index = context.repository.index();
     let rows = &segment.rows;
     let mut impossible = 0u64;
     let mut is_right = true;

@@ -11,7 +11,7 @@ use crate::base::ids::{ChunkKind, PackName};
 use crate::base::time::Timestamp;
 use crate::index::rows::PackRow;
 use crate::maintain::check::objects::Listing;
-use crate::maintain::check::{CheckOptions, Checking, ReadData};
+use crate::maintain::check::{CheckOptions, Context, ReadData};
 use crate::pack::reader::is_meta_name;
 use crate::repo::verified::VerifiedPacks;
 
@@ -32,15 +32,15 @@ pub struct Coverage {
 
 /// The packs to read, least recently read first.
 pub fn choose(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     options: &CheckOptions,
     listing: &Listing,
     verified: &VerifiedPacks,
 ) -> Vec<PackRow> {
-    let mut chosen = in_use(checking, listing, options.read_data);
-    let last = |pack: &PackRow| last_read(checking, verified, &pack.name);
+    let mut chosen = in_use(context, listing, options.read_data);
+    let last = |pack: &PackRow| last_read(context, verified, &pack.name);
     if let Some(max_age) = options.max_age {
-        chosen.retain(|pack| is_due(checking, last(pack), max_age));
+        chosen.retain(|pack| is_due(context, last(pack), max_age));
     }
     chosen.sort_by_key(|pack| (last(pack), pack.name));
     chosen
@@ -48,17 +48,17 @@ pub fn choose(
 
 /// Computes the read coverage of all packs, or only of this shard's packs.
 pub fn measure(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     options: &CheckOptions,
     listing: &Listing,
     verified: &VerifiedPacks,
 ) -> Coverage {
     let part = if options.is_shard { options.read_data } else { ReadData::All };
-    let packs = in_use(checking, listing, part);
+    let packs = in_use(context, listing, part);
     let times: Vec<Option<Timestamp>> =
-        packs.iter().map(|pack| last_read(checking, verified, &pack.name)).collect();
+        packs.iter().map(|pack| last_read(context, verified, &pack.name)).collect();
     let is_overdue =
-        |time: &&Option<Timestamp>| options.max_age.is_some_and(|max_age| is_due(checking, **time, max_age));
+        |time: &&Option<Timestamp>| options.max_age.is_some_and(|max_age| is_due(context, **time, max_age));
     Coverage {
         packs: times.len() as u64,
         never_read: times.iter().filter(|time| time.is_none()).count() as u64,
@@ -68,8 +68,8 @@ pub fn measure(
 }
 
 /// Packs that are stored, in the index, and not about to be deleted.
-fn in_use(checking: &Checking<'_>, listing: &Listing, part: ReadData) -> Vec<PackRow> {
-    let mut packs = checking.repository.index().packs();
+fn in_use(context: &Context<'_>, listing: &Listing, part: ReadData) -> Vec<PackRow> {
+    let mut packs = context.repository.index().packs();
     packs.retain(|pack| {
         is_selected(part, &pack.name)
             && listing.packs.get(&pack.name) == Some(&pack.sealed_len)
@@ -81,13 +81,13 @@ fn in_use(checking: &Checking<'_>, listing: &Listing, part: ReadData) -> Vec<Pac
     packs
 }
 
-fn last_read(checking: &Checking<'_>, verified: &VerifiedPacks, pack: &PackName) -> Option<Timestamp> {
-    verified.get(pack).filter(|time| time.seconds <= checking.now.seconds + AHEAD_MAX_SECONDS)
+fn last_read(context: &Context<'_>, verified: &VerifiedPacks, pack: &PackName) -> Option<Timestamp> {
+    verified.get(pack).filter(|time| time.seconds <= context.now.seconds + AHEAD_MAX_SECONDS)
 }
 
-fn is_due(checking: &Checking<'_>, last: Option<Timestamp>, max_age: Duration) -> bool {
+fn is_due(context: &Context<'_>, last: Option<Timestamp>, max_age: Duration) -> bool {
     let max_age = i64::try_from(max_age.as_secs()).unwrap_or(i64::MAX);
-    last.is_none_or(|time| time.seconds < checking.now.seconds.saturating_sub(max_age))
+    last.is_none_or(|time| time.seconds < context.now.seconds.saturating_sub(max_age))
 }
 
 fn is_selected(select: ReadData, name: &PackName) -> bool {

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::base::error_kind::chain;
-use crate::maintain::check::Checking;
+use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
 use crate::repo::config::CONFIG_KEY;
@@ -29,18 +29,18 @@ const REMOVED_ADVICE: &str = "run `lifeboat repair`, which deletes that too; if 
                               `lifeboat key add` makes a new one";
 
 pub fn check_spares(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     listed: &[ObjectMeta],
     findings: &mut Findings,
 ) -> Result<(), CheckError> {
-    let repository = checking.repository.repository();
+    let repository = context.repository.repository();
     let (client, keyring) = (repository.client(), repository.keyring());
     let names = spare::doubled(listed.iter().map(|meta| meta.key.as_str()));
     // Check the config even if it is not listed: every repository must have one.
     let names = names.into_iter().filter(|name| *name != CONFIG_KEY).chain([CONFIG_KEY]);
     let keys: Vec<Key> = names.map(Key::new).collect::<Result<_, _>>()?;
     let compared = parallel::map(READERS, &keys, |key| compare_spare(client, keyring, key));
-    checking.check()?;
+    context.check()?;
     let has_missing = compared.iter().any(|pair| matches!(pair, Ok(Pair::Missing(_))));
     let needless = if has_missing {
         leftovers(repository, listed).map_err(SnapshotError::from)?
@@ -68,7 +68,7 @@ pub fn check_spares(
                 (spare_key(key)?, "this spare copy is damaged; the object itself is intact", REPAIR_ADVICE)
             }
             // Deleted since the listing.
-            Ok(Pair::Lost) if is_gone(checking, key)? => continue,
+            Ok(Pair::Lost) if is_gone(context, key)? => continue,
             Ok(Pair::Lost) => (key.clone(), "it is damaged, and there is no intact copy", LOST_ADVICE),
             Err(error) => {
                 unread.push(format!("{name}: {}", chain(&error)));
@@ -93,8 +93,8 @@ pub fn check_spares(
 }
 
 /// True if neither the object nor its copy exists any more. The config must always exist.
-fn is_gone(checking: &Checking<'_>, key: &Key) -> Result<bool, CheckError> {
-    let client = checking.repository.repository().client();
+fn is_gone(context: &Context<'_>, key: &Key) -> Result<bool, CheckError> {
+    let client = context.repository.repository().client();
     let is_there = |key: &Key| match client.stat(key) {
         Ok(_) => Ok(true),
         Err(error) if error.is_not_found() => Ok(false),

@@ -9,7 +9,7 @@ use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::maintain::check::fixture::{Fixture, SILENT, Spec, noise};
 use crate::maintain::check::report::{CheckReport, Finding, NO_LOSS, Severity};
-use crate::maintain::check::{CheckOptions, Checking, ReadData, check};
+use crate::maintain::check::{CheckOptions, Context, ReadData, check};
 use crate::repo::damage::{self, Kept, KnownDamage};
 use crate::repo::session::Session;
 use crate::repo::spare;
@@ -51,7 +51,7 @@ fn age_file() -> Vec<u8> {
 
 fn run_as(fixture: &Fixture, role: Role, read_data: ReadData) -> CheckReport {
     let repository = fixture.open_as(role);
-    let checking = Checking {
+    let context = Context {
         repository: &repository,
         monitor: &SILENT,
         interrupt: &fixture.interrupt,
@@ -59,7 +59,7 @@ fn run_as(fixture: &Fixture, role: Role, read_data: ReadData) -> CheckReport {
         now: Timestamp { seconds: 1_700_000_100, nanos: 0 },
         is_past: false,
     };
-    check(&checking, &CheckOptions { read_data, ..CheckOptions::default() }).unwrap()
+    check(&context, &CheckOptions { read_data, ..CheckOptions::default() }).unwrap()
 }
 
 fn run(fixture: &Fixture, read_data: ReadData) -> CheckReport {
@@ -213,7 +213,7 @@ fn damage_of_config_sessions_and_slots_is_found() {
         let repository = fixture.open();
         let key = Key::new("config").unwrap();
         harm(&fixture, &key, &key, harm_kind);
-        let checking = Checking {
+        let context = Context {
             repository: &repository,
             monitor: &SILENT,
             interrupt: &fixture.interrupt,
@@ -221,7 +221,7 @@ fn damage_of_config_sessions_and_slots_is_found() {
             now: Timestamp::default(),
             is_past: false,
         };
-        let report = check(&checking, &CheckOptions::default()).unwrap();
+        let report = check(&context, &CheckOptions::default()).unwrap();
         assert!(names(&report, &key), "{harm_kind:?}\n{}", findings(&report));
     }
     let fixture = repository();
@@ -403,11 +403,39 @@ fn packs_that_replace_a_vanished_pack_are_read_and_no_pack_is_read_twice() {
     let fixture = repository();
     let repository = &fixture.open();
     let (monitor, interrupt) = (&Pruner(Mutex::new((fixture, Vec::new()))), &Interrupt::default());
-    let checking =
-        Checking { repository, monitor, interrupt, threads: 1, now: Timestamp::default(), is_past: false };
-    let report = check(&checking, &CheckOptions { read_data: ReadData::All, ..Default::default() }).unwrap();
+    let context =
+        Context { repository, monitor, interrupt, threads: 1, now: Timestamp::default(), is_past: false };
+    let report = check(&context, &CheckOptions { read_data: ReadData::All, ..Default::default() }).unwrap();
     let (fixture, read) = &*monitor.0.lock().unwrap();
     let stored = fixture.keys("packs/").len();
     assert_eq!((report.counts.packs_read, read.len()), (stored as u64, stored + 1));
     assert!(report.findings.iter().any(|finding| finding.code == "pack-missing"), "{report:?}");
+}
+
+#[test]
+fn damage_is_not_forgotten_when_a_vanished_pack_makes_a_check_start_over() {
+    /// Damages the first pack and deletes the second as they are read. The first then heals, so that only a
+    /// check that remembers it reports it, as one must that has no time left to read it again.
+    struct Pruner(Fixture, Mutex<Vec<(Key, bytes::Bytes)>>);
+    impl Monitor for Pruner {
+        fn event(&self, event: Event<'_>) {
+            let (Event::Current(key), Pruner(fixture, read)) = (event, self) else { return };
+            let Some(key) = Key::new(key).ok().filter(|_| key.starts_with("packs/")) else { return };
+            let mut read = read.lock().unwrap();
+            read.push((key.clone(), fixture.get(&key)));
+            if read.len() == 1 {
+                harm(fixture, &key, &key, Harm::FlipMiddle);
+            } else if read.len() == 2 {
+                fixture.store.overwrite(&read[0].0, read[0].1.clone());
+                fixture.client.delete(&key).unwrap();
+            }
+        }
+    }
+    let fixture = repository();
+    let repository = &fixture.open();
+    let (monitor, interrupt) = (&Pruner(fixture, Mutex::default()), &Interrupt::default());
+    let context =
+        Context { repository, monitor, interrupt, threads: 1, now: Timestamp::default(), is_past: false };
+    let report = check(&context, &CheckOptions { read_data: ReadData::All, ..Default::default() }).unwrap();
+    assert!(names(&report, &monitor.1.lock().unwrap()[0].0), "{}", findings(&report));
 }

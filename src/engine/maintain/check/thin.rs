@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use crate::base::error_kind::chain;
-use crate::maintain::check::Checking;
+use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
 use crate::maintain::minority;
@@ -14,18 +14,18 @@ use crate::store::error::StoreError;
 
 const ADVICE: &str = "`lifeboat replica sync` copies it to the others";
 
-pub fn check_thin(checking: &Checking<'_>, findings: &mut Findings) -> Result<(), CheckError> {
-    let repository = checking.repository.repository();
+pub fn check_thin(context: &Context<'_>, findings: &mut Findings) -> Result<(), CheckError> {
+    let repository = context.repository.repository();
     let client = repository.client();
     // Skip the check while a replica is unreachable: it may hold the missing copies.
-    if checking.is_past || client.store().replicas().is_none() || !client.away().is_empty() {
+    if context.is_past || client.store().replicas().is_none() || !client.away().is_empty() {
         return Ok(());
     }
     let thin = thin_objects(client)?;
     if thin.is_empty() {
         return Ok(());
     }
-    match minority::judge(repository, &thin, checking.interrupt) {
+    match minority::judge(repository, &thin, context.interrupt) {
         // List again, because a backup may still have been writing these objects.
         Ok(ruling) => ruling.needed.intersection(&thin_objects(client)?).for_each(|key| {
             let code = if key.starts_with("packs/") { "pack-thin" } else { "snapshot-thin" };

@@ -8,7 +8,7 @@ use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
 use crate::base::monitor::Event;
 use crate::index::rows::Location;
-use crate::maintain::check::Checking;
+use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::objects::PACK_ADVICE;
 use crate::maintain::check::places::{Damage, LostChunks};
@@ -37,7 +37,7 @@ struct Level {
 }
 
 struct Walk<'a, 'f> {
-    checking: &'a Checking<'a>,
+    context: &'a Context<'a>,
     findings: &'f mut Findings,
     lost: LostChunks,
     damage: &'f mut Damage,
@@ -58,19 +58,19 @@ struct Walk<'a, 'f> {
 
 /// Walks the trees of all `snapshots`; returns the packs that they need.
 pub fn check_trees(
-    checking: &Checking<'_>,
+    context: &Context<'_>,
     snapshots: &[Snapshot],
     damage: &mut Damage,
     findings: &mut Findings,
 ) -> Result<HashSet<PackName>, CheckError> {
     if !damage.is_empty() {
         // A pack that is not in the index may have an intact copy.
-        checking.repository.search().map_err(CheckError::Read)?;
+        context.repository.search().map_err(CheckError::Read)?;
     }
-    let accepted = findings.accepted(checking.repository.damage());
-    let lost = damage.lost_chunks(checking.repository.index(), &accepted);
+    let accepted = findings.accepted(context.repository.damage());
+    let lost = damage.lost_chunks(context.repository.index(), &accepted);
     let mut walk = Walk {
-        checking,
+        context,
         findings,
         lost,
         damage,
@@ -85,12 +85,12 @@ pub fn check_trees(
         snapshot: String::new(),
     };
     let files = snapshots.len() as u64;
-    checking.monitor.event(Event::Total { files, bytes: 0 });
+    context.monitor.event(Event::Total { files, bytes: 0 });
     for snapshot in snapshots {
-        checking.monitor.event(Event::Current(&snapshot.id.short()));
+        context.monitor.event(Event::Current(&snapshot.id.short()));
         walk.snapshot = snapshot.id.to_string();
         walk.snapshot(snapshot)?;
-        checking.monitor.event(Event::Advance { files: 1, bytes: 0 });
+        context.monitor.event(Event::Advance { files: 1, bytes: 0 });
     }
     walk.trouble.map_or(Ok(walk.used), |error| Err(CheckError::Read(error)))
 }
@@ -120,7 +120,7 @@ impl Walk<'_, '_> {
                 }
                 continue;
             };
-            self.checking.check()?;
+            self.context.check()?;
             path.push(b'/');
             path.extend_from_slice(&entry.name);
             match entry.kind {
@@ -158,10 +158,10 @@ impl Walk<'_, '_> {
         if levels.len() >= limits::TREE_DEPTH_MAX {
             return self.bad_tree(key, path, "it is nested too deeply".into(), above);
         }
-        match self.checking.repository.read_tree(list) {
+        match self.context.repository.read_tree(list) {
             Ok(entries) => {
                 self.findings.counts.trees += 1;
-                let ids = self.checking.repository.resolve(list).map_err(CheckError::Read)?;
+                let ids = self.context.repository.resolve(list).map_err(CheckError::Read)?;
                 for id in ids.iter().chain(&list.ids) {
                     self.place_of(ChunkKind::Meta, id);
                 }
@@ -225,7 +225,7 @@ impl Walk<'_, '_> {
         let mut bytes = 0u64;
         let mut unknown_len = false;
         let mut of_file: Vec<FindingId> = Vec::new();
-        let repository = self.checking.repository;
+        let repository = self.context.repository;
         let listed = repository.each_id(
             &entry.chunks,
             |error| error,
@@ -276,7 +276,7 @@ impl Walk<'_, '_> {
 
     /// The location of a chunk; marks its pack as needed.
     fn place_of(&mut self, kind: ChunkKind, id: &ChunkId) -> Option<Location> {
-        match self.checking.repository.locate(kind, id) {
+        match self.context.repository.locate(kind, id) {
             Ok(place) => {
                 // Most chunks are in the same pack as the one before.
                 if self.last_used != Some(place.pack) {
@@ -335,7 +335,7 @@ impl Walk<'_, '_> {
             .or_insert_with(|| findings.damage("pack-damaged", pack_key(&pack), chain(error), PACK_ADVICE));
         self.damage.flaw(pack);
         for id in &list.ids {
-            let place = self.checking.repository.locate(ChunkKind::Meta, id);
+            let place = self.context.repository.locate(ChunkKind::Meta, id);
             if let Some(place) = place.ok().filter(|place| place.pack == pack) {
                 findings.concerns(finding, [part_of_block(place.block_offset)]);
                 self.damage.block(pack, place.block_offset, finding);

@@ -12,7 +12,7 @@ use crate::base::limits;
 use crate::base::role::Role;
 use crate::index::rows::PackRow;
 use crate::index::segment::SegmentRows;
-use crate::maintain::check::Checking;
+use crate::maintain::check::Context;
 use crate::maintain::check::mend::publish;
 use crate::maintain::check::report::Findings;
 use crate::pack::directory::Directory;
@@ -20,7 +20,7 @@ use crate::text::format;
 
 /// The packs that a check vouches for.
 #[derive(Debug)]
-pub struct Vouching {
+pub struct VerifiedList {
     /// Packs that some hosts do not rely on yet.
     wanted: HashSet<PackName>,
     signed: Mutex<Signed>,
@@ -35,19 +35,16 @@ struct Signed {
     failure: Option<String>,
 }
 
-impl Vouching {
-    pub fn new(checking: &Checking<'_>) -> Self {
-        let is_able = checking.repository.repository().keyring().role() == Role::Restorer;
-        let wanted = if is_able && !checking.is_past {
-            checking.repository.index().unshared()
-        } else {
-            HashSet::new()
-        };
+impl VerifiedList {
+    pub fn new(context: &Context<'_>) -> Self {
+        let is_able = context.repository.repository().keyring().role() == Role::Restorer;
+        let wanted =
+            if is_able && !context.is_past { context.repository.index().unshared() } else { HashSet::new() };
         Self { wanted, signed: Mutex::default() }
     }
 
     /// Vouches for a pack whose chunks have all been verified against their ids.
-    pub fn add(&self, checking: &Checking<'_>, pack: &PackRow, directory: &Directory) {
+    pub fn add(&self, context: &Context<'_>, pack: &PackRow, directory: &Directory) {
         if !self.wanted.contains(&pack.name) {
             return;
         }
@@ -55,14 +52,14 @@ impl Vouching {
         signed.rows.add_pack(PackRow { kind: directory.kind, ..*pack }, directory);
         signed.packs += 1;
         if signed.rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS {
-            signed.publish(checking);
+            signed.publish(context);
         }
     }
 
     /// Publishes the remaining packs, and reports what was published.
-    pub fn finish(self, checking: &Checking<'_>, findings: &mut Findings) {
+    pub fn finish(self, context: &Context<'_>, findings: &mut Findings) {
         let mut signed = self.signed.into_inner().unwrap_or_else(PoisonError::into_inner);
-        signed.publish(checking);
+        signed.publish(context);
         let count = format::counted(signed.packs, "pack", "packs");
         match &signed.failure {
             _ if signed.packs == 0 => {}
@@ -79,11 +76,11 @@ impl Vouching {
 }
 
 impl Signed {
-    fn publish(&mut self, checking: &Checking<'_>) {
+    fn publish(&mut self, context: &Context<'_>) {
         let mut rows = std::mem::take(&mut self.rows);
         if self.failure.is_none()
             && !rows.packs.is_empty()
-            && let Err(error) = publish(checking, &mut rows)
+            && let Err(error) = publish(context, &mut rows)
         {
             self.failure = Some(error.to_string());
         }

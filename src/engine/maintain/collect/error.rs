@@ -54,7 +54,7 @@ pub enum CollectError {
     /// Something that a snapshot needs cannot be read or found.
     #[error(
         "nothing is collected while {path} of snapshot {id} is damaged; run `lifeboat check` and \
-         `lifeboat repair`, and as a last resort `lifeboat forget {id}`"
+         `lifeboat repair`, and as a last resort `lifeboat repair --snapshots`"
     )]
     Damaged { id: SnapshotId, path: String, source: Box<ReadError> },
     /// A replica that is away may have what seems to be lost.

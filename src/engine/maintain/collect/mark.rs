@@ -74,7 +74,7 @@ impl Marked {
     }
 
     /// Reads the copies that stay before another copy of a chunk is deleted; `fresh` packs need no reading.
-    /// If all are damaged, keeps an intact copy. Returns the damaged packs that no check has reported yet.
+    /// If they are damaged, keeps another copy. Returns the damaged packs that no check has reported yet.
     pub fn keep_intact_copies(
         &mut self,
         survey: &Survey,
@@ -101,10 +101,10 @@ impl Marked {
         let mut damaged = BTreeSet::new();
         for (chunks, error) in blocks.into_iter().zip(errors) {
             let Some(error) = error else { continue };
+            // Another collector may have deleted the pack since it was listed.
+            let is_gone = matches!(&error, ReadError::Fetch { source, .. } if source.is_not_found());
             for (id, place) in chunks {
-                // Another collector may have deleted the pack since it was listed.
-                let is_news =
-                    !matches!(error, ReadError::Fetch { .. }) && !self.trust.doubted.contains(&place.pack);
+                let is_news = !is_gone && !self.trust.doubted.contains(&place.pack);
                 if self.keep_one_intact(survey, id, interrupt)? && is_news {
                     damaged.insert(place.pack);
                 }
@@ -113,7 +113,7 @@ impl Marked {
         Ok(damaged)
     }
 
-    /// Returns true if a pack had to be kept because no other has an intact copy of the chunk.
+    /// Returns true if more packs had to be kept because none that stays has an intact copy of the chunk.
     fn keep_one_intact(
         &mut self,
         survey: &Survey,
@@ -128,7 +128,9 @@ impl Marked {
                 return Ok(going.contains(place));
             }
         }
-        Ok(false)
+        // A read may have failed only this once, so no copy may go.
+        going.iter().for_each(|place| need(&mut self.needed, place));
+        Ok(true)
     }
 
     /// The stored copies of a needed chunk.

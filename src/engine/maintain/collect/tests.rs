@@ -1,6 +1,7 @@
 //! The protocol against crashes, delays and lost answers, and single collections step by step.
 
 mod races;
+mod replicas;
 mod simulation;
 mod stage;
 mod steps;

@@ -10,8 +10,8 @@ use crate::base::ids::PackName;
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::maintain::lock::ledger::Ledger;
-use crate::maintain::lock::references::{Needing, References};
-use crate::maintain::lock::versions::Struck;
+use crate::maintain::lock::references::{References, SnapshotRoot};
+use crate::maintain::lock::versions::HiddenObjects;
 use crate::maintain::lock::{Context, LockError, Place, for_all, scope};
 use crate::pack::reader::pack_key;
 use crate::repo::snapshot::object_key;
@@ -139,7 +139,7 @@ pub fn audit(
         None => Guard { versioning: Some(false), object_lock: Some(false), default_retention: None },
     };
     let records = scope::records(place, question.keep_evidence, now)?;
-    let struck = Struck::of(place, now.minus(question.keep_evidence))?;
+    let struck = HiddenObjects::of(place, now.minus(question.keep_evidence))?;
     let asked = ask(place, references, (records, &struck), &guard, context)?;
     for (key, held) in &asked.held {
         ledger.note(key, held.retention());
@@ -236,7 +236,7 @@ fn covers(
     Ok(covers)
 }
 
-fn own_key(needing: &Needing) -> Result<Key, LockError> {
+fn own_key(needing: &SnapshotRoot) -> Result<Key, LockError> {
     object_key(&needing.host, &needing.id).map_err(LockError::Store)
 }
 
@@ -291,7 +291,7 @@ impl Asked {
 fn ask(
     place: &Place,
     references: &References,
-    (records, struck): (Vec<Key>, &Struck),
+    (records, struck): (Vec<Key>, &HiddenObjects),
     guard: &Guard,
     context: &Context<'_>,
 ) -> Result<Asked, LockError> {

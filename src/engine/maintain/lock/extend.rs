@@ -20,7 +20,7 @@ pub struct Renewal {
 
 /// An object whose lock cannot be checked or renewed.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub struct Trouble {
+pub struct ObjectFailure {
     pub key: String,
     pub why: String,
 }
@@ -34,14 +34,14 @@ pub struct ExtendPlan {
     pub asked: u64,
     pub renewals: Vec<Renewal>,
     /// Objects that could not be checked.
-    pub troubles: Vec<Trouble>,
+    pub troubles: Vec<ObjectFailure>,
 }
 
 #[derive(Debug, Default)]
 pub struct Extended {
     pub renewed: u64,
     /// Objects that could not be renewed.
-    pub troubles: Vec<Trouble>,
+    pub troubles: Vec<ObjectFailure>,
 }
 
 /// True if a retention is still long enough at `now`.
@@ -122,6 +122,6 @@ pub fn execute(
 }
 
 /// An error about an object, with all its causes.
-pub fn trouble(key: &Key, error: &StoreError) -> Trouble {
-    Trouble { key: key.to_string(), why: chain(error) }
+pub fn trouble(key: &Key, error: &StoreError) -> ObjectFailure {
+    ObjectFailure { key: key.to_string(), why: chain(error) }
 }

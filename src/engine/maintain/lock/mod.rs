@@ -51,7 +51,7 @@ impl Place {
     /// Access to versions and retentions; fails with `Unsupported` if the store has none.
     pub fn vault(&self) -> Result<&dyn Vault, LockError> {
         let location = self.client.location();
-        let why = "it keeps no versions and locks nothing; that needs an S3 bucket".into();
+        let why = "locks and versions need an S3 bucket".into();
         self.client.store().vault().ok_or(LockError::Store(StoreError::Unsupported { location, why }))
     }
 }

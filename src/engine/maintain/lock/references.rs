@@ -10,7 +10,7 @@ use crate::base::ids::{ChunkId, ChunkKind, PackName, SnapshotId};
 use crate::base::limits;
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
-use crate::maintain::lock::extend::Trouble;
+use crate::maintain::lock::extend::ObjectFailure;
 use crate::maintain::lock::protect::{Damaged, Protected};
 use crate::maintain::lock::{Context, LockError};
 use crate::repo::read::{IndexedRepository, ReadError};
@@ -30,7 +30,7 @@ struct Tree {
 
 /// A snapshot in the graph.
 #[derive(Clone, Debug)]
-pub struct Needing {
+pub struct SnapshotRoot {
     pub id: SnapshotId,
     pub host: String,
     pub time: Timestamp,
@@ -38,14 +38,14 @@ pub struct Needing {
 }
 
 /// A snapshot, the smallest value over its packs, and the reason if it cannot be read.
-pub type Least<'a, V> = (&'a Needing, Option<V>, Option<&'a str>);
+pub type Minimum<'a, V> = (&'a SnapshotRoot, Option<V>, Option<&'a str>);
 
 /// The packs that snapshots need.
 #[derive(Debug, Default)]
 pub struct References {
     trees: Vec<Tree>,
     packs: Vec<PackName>,
-    snapshots: Vec<Needing>,
+    snapshots: Vec<SnapshotRoot>,
     damaged: Vec<Damaged>,
 }
 
@@ -84,7 +84,7 @@ impl References {
             // `snapshot::decode` rejects a record without a root.
             let root = walk.tree(&snapshot.root.read().unwrap_or_default())?;
             let (id, host, time) = (snapshot.id, snapshot.host.clone(), snapshot.time);
-            walk.found.snapshots.push(Needing { id, host, time, root });
+            walk.found.snapshots.push(SnapshotRoot { id, host, time, root });
             context.monitor.event(Event::Advance { files: 1, bytes: 0 });
         }
         Ok(walk.found)
@@ -95,7 +95,7 @@ impl References {
         &self.packs
     }
 
-    pub fn snapshots(&self) -> &[Needing] {
+    pub fn snapshots(&self) -> &[SnapshotRoot] {
         &self.snapshots
     }
 
@@ -109,14 +109,14 @@ impl References {
     pub fn to_lock(
         &self,
         repository: &IndexedRepository,
-    ) -> Result<(Vec<PackName>, Vec<Trouble>), LockError> {
+    ) -> Result<(Vec<PackName>, Vec<ObjectFailure>), LockError> {
         let damaged = self.damaged.iter().map(|one| (&one.host, &one.id, one.what.as_str()));
         let least = self.least(|_| ());
         let faulty = least.iter().filter_map(|(one, _, fault)| Some((&one.host, &one.id, (*fault)?)));
         let mut troubles = Vec::new();
         for (host, id, why) in damaged.chain(faulty) {
             let key = object_key(host, id).map_err(LockError::Store)?.to_string();
-            troubles.push(Trouble { key, why: why.to_owned() });
+            troubles.push(ObjectFailure { key, why: why.to_owned() });
         }
         let mut packs = self.packs.clone();
         if !troubles.is_empty() {
@@ -128,7 +128,7 @@ impl References {
     }
 
     /// For each snapshot, the minimum `value` over the packs that it needs, plus any read fault.
-    pub fn least<V: Ord + Copy>(&self, value: impl Fn(&PackName) -> V) -> Vec<Least<'_, V>> {
+    pub fn least<V: Ord + Copy>(&self, value: impl Fn(&PackName) -> V) -> Vec<Minimum<'_, V>> {
         let of_packs: Vec<V> = self.packs.iter().map(value).collect();
         let mut least: Vec<Option<V>> = Vec::with_capacity(self.trees.len());
         let mut faults: Vec<Option<&str>> = Vec::with_capacity(self.trees.len());
@@ -140,7 +140,7 @@ impl References {
             faults.push(tree.fault.as_deref().or(fault));
             least.push(lowest);
         }
-        let of_root = |needing: &Needing| (least[needing.root as usize], faults[needing.root as usize]);
+        let of_root = |needing: &SnapshotRoot| (least[needing.root as usize], faults[needing.root as usize]);
         self.snapshots
             .iter()
             .map(|needing| {

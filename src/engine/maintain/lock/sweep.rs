@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
-use crate::maintain::lock::extend::{Trouble, trouble};
+use crate::maintain::lock::extend::{ObjectFailure, trouble};
 use crate::maintain::lock::versions::{is_deleted_record, is_ours, is_overwritten};
 use crate::maintain::lock::{Context, LockError, Place, for_all};
 use crate::store::error::StoreError;
@@ -52,7 +52,7 @@ pub struct Swept {
     pub markers: u64,
     pub locked: u64,
     /// Objects that could not be deleted.
-    pub troubles: Vec<Trouble>,
+    pub troubles: Vec<ObjectFailure>,
 }
 
 /// Finds versions that were hidden at least `age` ago. Evidence younger than `keep_evidence` and all

@@ -14,7 +14,7 @@ use crate::maintain::lock::extend::{self, ExtendPlan};
 use crate::maintain::lock::ledger::Ledger;
 use crate::maintain::lock::protect::{self, Protected};
 use crate::maintain::lock::references::References;
-use crate::maintain::lock::versions::{self, Struck};
+use crate::maintain::lock::versions::{self, HiddenObjects};
 use crate::maintain::lock::{Context, Place, load_index, scope, sweep};
 use crate::pack::reader::pack_name;
 use crate::repo::{epoch_store, snapshot};
@@ -281,7 +281,7 @@ fn an_audit_is_not_content_with_what_was_overwritten_nor_with_no_snapshot_at_all
     let after = audited(&references);
     assert!(!after.is_met() && after.snapshots[0].cover == Cover::Unreadable, "{after:?}");
     assert!(after.named.len() == 1 && after.named[0].is_overwritten, "{after:?}");
-    let troubles = Struck::of(&place, fake.time()).unwrap().troubles(std::slice::from_ref(&pack));
+    let troubles = HiddenObjects::of(&place, fake.time()).unwrap().troubles(std::slice::from_ref(&pack));
     assert_eq!(troubles[0].key, pack.to_string());
     // Overwritten with the original contents, it is as good as before.
     fake.pass(10);
@@ -398,7 +398,7 @@ fn evidence_and_runbooks_that_somebody_deleted_are_told_and_outlive_a_sweep_unti
         audit.named.iter().filter(|one| one.is_missing).map(|one| one.key.as_str()).collect();
     assert_eq!(missing, records);
     let since = fake.time().minus(QUESTION.keep_evidence);
-    let troubles = Struck::of(&place, since).unwrap().troubles(&fixture.keys(""));
+    let troubles = HiddenObjects::of(&place, since).unwrap().troubles(&fixture.keys(""));
     assert_eq!(troubles.iter().map(|one| one.key.as_str()).collect::<Vec<_>>(), records);
     assert!(troubles[0].why.contains("was deleted"), "{troubles:?}");
     // Long after their locks have ended, they still exist.

@@ -7,7 +7,7 @@
 use std::collections::BTreeSet;
 
 use crate::base::time::Timestamp;
-use crate::maintain::lock::extend::Trouble;
+use crate::maintain::lock::extend::ObjectFailure;
 use crate::maintain::lock::{LockError, Place};
 use crate::repo::evidence::{EVIDENCE_PREFIX, RUNBOOKS_PREFIX};
 use crate::repo::snapshot::parse_key;
@@ -62,14 +62,14 @@ pub fn is_deleted_record(versions: &[ObjectVersion], since: Timestamp) -> bool {
 
 /// Objects whose originals were hidden, so that renewing locks cannot protect them.
 #[derive(Debug, Default)]
-pub struct Struck {
+pub struct HiddenObjects {
     /// Write-once objects that were overwritten.
     pub overwritten: BTreeSet<String>,
     /// Deleted runbooks and evidence.
     pub deleted: BTreeSet<String>,
 }
 
-impl Struck {
+impl HiddenObjects {
     /// Examines `place`, ignoring evidence older than `since`. Finds nothing if versions cannot be listed.
     pub fn of(place: &Place, since: Timestamp) -> Result<Self, LockError> {
         let all = listed(place, "")?.unwrap_or_default();
@@ -86,13 +86,13 @@ impl Struck {
 
     /// Problems for the report of a renewal: overwritten objects among `keys`, whose lock would only protect
     /// the present contents, and all deleted records, which a renewal cannot reach.
-    pub fn troubles(&self, keys: &[Key]) -> Vec<Trouble> {
+    pub fn troubles(&self, keys: &[Key]) -> Vec<ObjectFailure> {
         let trouble = |key: &str, what: &str| {
             let why = format!(
                 "it was {what}, and the original version's lock is not renewed: bring it back with \
                  `lifeboat recover`"
             );
-            Trouble { key: key.to_owned(), why }
+            ObjectFailure { key: key.to_owned(), why }
         };
         let is_overwritten = |key: &&Key| self.overwritten.contains(key.as_str());
         let overwritten = keys.iter().filter(is_overwritten).map(|key| trouble(key.as_str(), "overwritten"));
@@ -101,7 +101,7 @@ impl Struck {
 }
 
 /// Reports a problem if the store once had snapshots. Call only when none is left.
-pub fn vanished(place: &Place) -> Result<Option<Trouble>, LockError> {
+pub fn vanished(place: &Place) -> Result<Option<ObjectFailure>, LockError> {
     let all = listed(place, "snapshots/")?.unwrap_or_default();
     let is_one = |versions: &&[ObjectVersion]| {
         parse_key(versions[0].key.as_str()).is_some() && versions.iter().any(|version| !version.is_marker)
@@ -111,7 +111,7 @@ pub fn vanished(place: &Place) -> Result<Option<Trouble>, LockError> {
         "no snapshot is left to keep locked, and {count} were deleted; if that was not intended, bring \
          them back with `lifeboat recover`"
     );
-    Ok((count > 0).then(|| Trouble { key: "snapshots/".into(), why }))
+    Ok((count > 0).then(|| ObjectFailure { key: "snapshots/".into(), why }))
 }
 
 /// The versions below `prefix`; `None` if they cannot be listed.

@@ -2,7 +2,7 @@
 
 use crate::base::monitor::Event;
 use crate::maintain::budget::Budget;
-use crate::maintain::lock::extend::{Trouble, trouble};
+use crate::maintain::lock::extend::{ObjectFailure, trouble};
 use crate::maintain::lock::{Context, LockError, for_all};
 use crate::maintain::recover::{BUDGET_BYTES, check_size, is_wanted};
 use crate::store::ObjectMeta;
@@ -20,7 +20,7 @@ pub struct Copied {
     /// Objects that already existed with the same contents.
     pub present: u64,
     /// Objects that could not be copied.
-    pub troubles: Vec<Trouble>,
+    pub troubles: Vec<ObjectFailure>,
 }
 
 /// Copies all repository objects from `past`, a point-in-time view of a store, to `target`. Identical objects

@@ -21,7 +21,7 @@ use crate::base::limits;
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::maintain::budget::Budget;
-use crate::maintain::lock::extend::{Trouble, trouble};
+use crate::maintain::lock::extend::{ObjectFailure, trouble};
 use crate::maintain::lock::versions::is_ours;
 use crate::maintain::lock::{Context, LockError, Place, for_all};
 use crate::repo::config::CONFIG_KEY;
@@ -109,7 +109,7 @@ pub struct Recovered {
     /// Removed key slots that were not recovered.
     pub left_out: Vec<Key>,
     /// Objects that could not be recovered.
-    pub troubles: Vec<Trouble>,
+    pub troubles: Vec<ObjectFailure>,
 }
 
 /// Losses that are no further apart than this count as one event.
@@ -210,7 +210,7 @@ fn changed(versions: &[ObjectVersion], then: Option<&ObjectVersion>) -> Option<C
 }
 
 /// How an object was recovered.
-enum Way {
+enum RecoveryMethod {
     Unhidden,
     Rewritten(u64),
 }
@@ -238,8 +238,8 @@ pub fn execute(
         let work = |one: &Changed| bring_back(place, vault, one, &budget);
         for (one, result) in group.iter().zip(for_all(&group, context, work)?) {
             match result {
-                Ok(Way::Unhidden) => done.unhidden += 1,
-                Ok(Way::Rewritten(bytes)) => {
+                Ok(RecoveryMethod::Unhidden) => done.unhidden += 1,
+                Ok(RecoveryMethod::Rewritten(bytes)) => {
                     done.rewritten += 1;
                     done.rewritten_bytes += bytes;
                 }
@@ -250,16 +250,21 @@ pub fn execute(
     Ok(done)
 }
 
-fn bring_back(place: &Place, vault: &dyn Vault, one: &Changed, budget: &Budget) -> Result<Way, StoreError> {
-    let Some(then) = &one.then else { return Ok(Way::Unhidden) };
+fn bring_back(
+    place: &Place,
+    vault: &dyn Vault,
+    one: &Changed,
+    budget: &Budget,
+) -> Result<RecoveryMethod, StoreError> {
+    let Some(then) = &one.then else { return Ok(RecoveryMethod::Unhidden) };
     if !one.markers.is_empty() && unhide(place, vault, one)? {
-        return Ok(Way::Unhidden);
+        return Ok(RecoveryMethod::Unhidden);
     }
     let _held = budget.take(then.size);
     let body = read(place, vault, then)?;
     let bytes = body.len() as u64;
     place.client.put(&one.key, body)?;
-    Ok(Way::Rewritten(bytes))
+    Ok(RecoveryMethod::Rewritten(bytes))
 }
 
 /// Removes the markers above an object; returns false if the credentials do not allow it.

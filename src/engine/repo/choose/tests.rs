@@ -2,7 +2,7 @@
 
 use std::str::FromStr as _;
 
-use super::{Shelf, Unreadable};
+use super::{SnapshotList, Unreadable};
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::repo::choose::fixture::{NOW, snapshot};
@@ -11,12 +11,12 @@ use crate::repo::snapshot::{Snapshot, SnapshotError};
 
 const FUTURE: i64 = 70 * 365;
 
-fn shelf(mut snapshots: Vec<Snapshot>) -> Shelf {
+fn shelf(mut snapshots: Vec<Snapshot>) -> SnapshotList {
     snapshots.sort_by_key(|snapshot| (snapshot.time, snapshot.sequence));
-    Shelf { snapshots, unreadable: vec![], revoked: vec![] }
+    SnapshotList { snapshots, unreadable: vec![], revoked: vec![] }
 }
 
-fn several() -> Shelf {
+fn several() -> SnapshotList {
     shelf(vec![
         snapshot(1, "web1", Some("files"), -9),
         snapshot(2, "db1", Some("dumps"), -8),
@@ -26,7 +26,7 @@ fn several() -> Shelf {
     ])
 }
 
-fn number(shelf: &Shelf, name: &str, filter: &Filter) -> Result<u8, SnapshotError> {
+fn number(shelf: &SnapshotList, name: &str, filter: &Filter) -> Result<u8, SnapshotError> {
     let name = SnapshotName::from_str(name).unwrap_or_else(|error| panic!("{name}: {error}"));
     shelf.choose(&name, filter, NOW).map(|chosen| chosen.snapshot.id.0[0])
 }

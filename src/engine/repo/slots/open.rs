@@ -6,9 +6,9 @@ use bytes::Bytes;
 use zeroize::Zeroizing;
 
 use crate::base::limits;
+use crate::base::limits::WORK_FACTOR_MAX;
 use crate::base::role::Role;
 use crate::crypto::identities::{Effort, IdentitySet, passphrase_work_factor};
-use crate::crypto::recipients::WORK_FACTOR_MAX;
 use crate::crypto::sealed;
 use crate::repo::config::Config;
 use crate::repo::keyring::{KeyError, Keyring};
@@ -31,14 +31,14 @@ const PASSPHRASE_WORK_MAX: u64 = 32 << WORK_FACTOR_MAX;
 
 /// The caller's preferences among the slots that can be opened.
 #[derive(Clone, Debug)]
-pub struct Wish<'a> {
+pub struct SlotPreference<'a> {
     /// The required role: the search continues until a slot with it opens.
     pub role: Role,
     /// The slot that was opened last time: it is tried first, and usually suffices.
     pub slot: Option<&'a str>,
 }
 
-impl Default for Wish<'_> {
+impl Default for SlotPreference<'_> {
     fn default() -> Self {
         Self { role: Role::Writer, slot: None }
     }
@@ -54,7 +54,7 @@ pub fn open_any(
     client: &Client,
     config: &Config,
     identities: &IdentitySet,
-    wish: &Wish<'_>,
+    wish: &SlotPreference<'_>,
 ) -> Result<Keyring, SlotError> {
     let location = client.location();
     if identities.is_empty() {
@@ -113,7 +113,7 @@ impl Search<'_> {
         self.best.as_ref().is_some_and(|keyring| keyring.role() >= role)
     }
 
-    fn try_all(&mut self, wish: &Wish<'_>) -> Result<(), SlotError> {
+    fn try_all(&mut self, wish: &SlotPreference<'_>) -> Result<(), SlotError> {
         let mut slots = list_slots(self.client)?;
         // Skip the hinted slot: it was already tried, and each wrong passphrase costs a second.
         slots.retain(|slot| wish.slot != Some(slot.name.as_str()));

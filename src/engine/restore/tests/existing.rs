@@ -336,3 +336,29 @@ fn a_resumed_restore_that_may_not_overwrite_keeps_what_the_user_wrote_in_between
         assert!(place.target.join("b").is_symlink());
     }
 }
+
+#[test]
+fn a_file_that_was_finished_before_a_reboot_and_is_shorter_now_is_not_overwritten() {
+    let data = noise(200_000, 1);
+    let mut world = World::default();
+    let entries = vec![world.file("a", &data), world.file("b", b"theirs")];
+    let origin = world.origin(entries);
+    let place = Place::new();
+    let options = RestoreOptions { overwrite: Overwrite::Never, workers: 1, ..place.options.clone() };
+    world.interrupt_after = Some((1, Interrupt::default()));
+    world.restore(&origin, &options).unwrap_err();
+    let journal =
+        std::fs::read_dir(options.state_dir.join("restores")).unwrap().next().unwrap().unwrap().path();
+    let done = |path: &str| {
+        format!(
+            "done {} 200000 0 0\n",
+            crate::base::hex::encode(&crate::restore::journal::path_hash(path.as_bytes()))
+        )
+    };
+    let lines = std::fs::read_to_string(&journal).unwrap().replace("boot ", "boot earlier-");
+    std::fs::write(&journal, lines + &done("a") + &done("/a")).unwrap();
+    place.put("a", &data[..100]);
+    std::fs::set_permissions(place.target.join("a"), PermissionsExt::from_mode(0o600)).unwrap();
+    world.interrupt_after = None;
+    assert_eq!((world.restore(&origin, &options).unwrap().refused, place.read("a").len()), (1, 100));
+}

@@ -29,7 +29,7 @@ const FAILURES_MAX: usize = 20;
 
 /// Uses spare copies to distinguish good copies from damaged ones without a decryption key.
 #[derive(Clone, Copy, Debug)]
-pub struct Vouching {
+pub struct SpareRules {
     /// The name of an object's spare copy, if it has one.
     pub spare_of: fn(&Key) -> Option<Key>,
     /// Whether a body is confirmed, by itself or by one of these spare copies.
@@ -37,14 +37,14 @@ pub struct Vouching {
 }
 
 /// The limits and progress monitor for one catch-up run.
-pub struct Filling<'a> {
-    pub vouching: Vouching,
+pub struct FillContext<'a> {
+    pub vouching: SpareRules,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
     pub until: Option<Instant>,
 }
 
-impl Filling<'_> {
+impl FillContext<'_> {
     fn is_over(&self) -> bool {
         self.interrupt.is_set() || self.until.is_some_and(|until| Instant::now() >= until)
     }
@@ -63,7 +63,7 @@ pub struct Filled {
 
 impl Set {
     /// Processes the queue of replica `at`.
-    pub async fn drain(self: &Arc<Self>, at: usize, filling: &Filling<'_>) -> Filled {
+    pub async fn drain(self: &Arc<Self>, at: usize, filling: &FillContext<'_>) -> Filled {
         let member = &self.members[at];
         let mut filled = Filled::default();
         if let Err(error) = member.queue.reload() {
@@ -104,7 +104,7 @@ impl Set {
         self: &Arc<Self>,
         which: &[usize],
         also: &BTreeSet<String>,
-        filling: &Filling<'_>,
+        filling: &FillContext<'_>,
     ) -> Vec<Filled> {
         let mut done = Vec::new();
         for at in which {
@@ -133,7 +133,7 @@ impl Set {
             if unjudged > 0 {
                 filled.left_objects += unjudged;
                 filled.failures.push(format!(
-                    "{unjudged} objects are on too few replicas: they may have been deleted, and too few \
+                    "objects on too few replicas: {unjudged}; they may have been deleted, and too few \
                      of the other replicas are reachable to confirm that"
                 ));
             }
@@ -152,7 +152,7 @@ impl Set {
         self: &Arc<Self>,
         at: usize,
         mut keys: Vec<Key>,
-        filling: &Filling<'_>,
+        filling: &FillContext<'_>,
         filled: &mut Filled,
     ) {
         let member = &self.members[at];
@@ -208,7 +208,7 @@ impl Set {
     }
 
     /// Copies one object to replica `at`; returns the bytes copied and whether they were cross-checked.
-    async fn copy_to(&self, at: usize, key: &Key, vouching: Vouching) -> Result<(u64, bool), StoreError> {
+    async fn copy_to(&self, at: usize, key: &Key, vouching: SpareRules) -> Result<(u64, bool), StoreError> {
         let member = &self.members[at];
         let others = self.get_from_others(at, key).await?;
         // Deleted in the meantime: there is nothing left to copy.
@@ -241,7 +241,7 @@ impl Set {
 
     /// Whether the only reachable copy of `key` agrees with its spare copy; false if there is no spare. Fails
     /// if they disagree.
-    async fn is_confirmed(&self, key: &Key, body: &Bytes, vouching: Vouching) -> Result<bool, StoreError> {
+    async fn is_confirmed(&self, key: &Key, body: &Bytes, vouching: SpareRules) -> Result<bool, StoreError> {
         let spares = self.spares_of(key, vouching).await;
         if (vouching.confirms)(key, body, &spares) {
             return Ok(true);
@@ -253,7 +253,7 @@ impl Set {
         Err(self.too_few(key, "copy", why.into()))
     }
 
-    async fn spares_of(&self, key: &Key, vouching: Vouching) -> Vec<Bytes> {
+    async fn spares_of(&self, key: &Key, vouching: SpareRules) -> Vec<Bytes> {
         match (vouching.spare_of)(key) {
             Some(spare) => {
                 let copies = self.readable_copies(&spare, limits::SNAPSHOT_MAX_BYTES).await;
@@ -271,7 +271,7 @@ impl Set {
         key: &Key,
         copies: &[Option<Bytes>],
         is_voted: bool,
-        vouching: Vouching,
+        vouching: SpareRules,
     ) -> Option<Bytes> {
         let spares = self.spares_of(key, vouching).await;
         let all: Vec<&Bytes> = copies.iter().flatten().collect();

@@ -39,12 +39,12 @@ struct Reading<T> {
     lacking: Vec<usize>,
     failure: Option<StoreError>,
     absent: usize,
-    patience: Patience,
+    patience: ReplyState,
 }
 
 /// Whether the most recently asked replica is late.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Patience {
+enum ReplyState {
     /// Not late yet.
     Fresh,
     /// Late, but the hedging budget did not allow asking another replica.
@@ -111,7 +111,7 @@ impl Set {
             lacking: Vec::new(),
             failure: None,
             absent: 0,
-            patience: Patience::Fresh,
+            patience: ReplyState::Fresh,
         };
         let mut current = self.start(&mut reading);
         loop {
@@ -143,7 +143,7 @@ impl Set {
                 Some(Ok((at, Err(error)))) => {
                     self.take_failure(&mut reading, at, error);
                     if let Some(next) = self.start(&mut reading) {
-                        (current, reading.patience) = (Some(next), Patience::Fresh);
+                        (current, reading.patience) = (Some(next), ReplyState::Fresh);
                     }
                 }
                 // The attempt's thread died; the others may still answer.
@@ -160,22 +160,22 @@ impl Set {
         let late = self.late_after(at, reading.bytes);
         let soon = self.options.timing.read_limit / 10;
         match reading.patience {
-            Patience::Fresh => Some((late.unwrap_or(soon), late.is_some())),
-            Patience::Late => Some((self.members[at].hasty_read_limit(reading.bytes, late), true)),
-            Patience::Over => None,
+            ReplyState::Fresh => Some((late.unwrap_or(soon), late.is_some())),
+            ReplyState::Late => Some((self.members[at].hasty_read_limit(reading.bytes, late), true)),
+            ReplyState::Over => None,
         }
     }
 
     /// Asks another replica as well, if the hedging budget allows or the first has timed out.
     fn ask_another<T: Send + 'static>(&self, reading: &mut Reading<T>) {
-        if reading.patience == Patience::Fresh {
+        if reading.patience == ReplyState::Fresh {
             if (self.hedged() + 1) * 100 > self.reads.load(Ordering::Relaxed) * HEDGED_PERCENT {
-                reading.patience = Patience::Late;
+                reading.patience = ReplyState::Late;
                 return;
             }
             self.hedged.fetch_add(1, Ordering::Relaxed);
         }
-        reading.patience = Patience::Over;
+        reading.patience = ReplyState::Over;
         self.start(reading);
     }
 

@@ -25,7 +25,7 @@ use crate::store::replicas::meet::Token;
 use crate::store::replicas::pieces::{PIECE_BYTES, PIECES_PER_REPLICA};
 use crate::store::replicas::queue::Task;
 use crate::store::replicas::spec::{ReplicaSpec, Role, SetOptions, Timing};
-use crate::store::replicas::{Filling, Opened, ReplicatedStore, Vouching};
+use crate::store::replicas::{FillContext, Opened, ReplicatedStore, SpareRules};
 use crate::store::rescue::Rescued;
 use crate::store::{BlockingStore as _, ObjectMeta, Store, StoreFuture};
 
@@ -35,7 +35,8 @@ mod rescue;
 mod writes;
 
 /// Confirms what begins with "sound".
-const VOUCHING: Vouching = Vouching { spare_of: |_| None, confirms: |_, body, _| body.starts_with(b"sound") };
+const VOUCHING: SpareRules =
+    SpareRules { spare_of: |_| None, confirms: |_, body, _| body.starts_with(b"sound") };
 
 fn key(name: &str) -> Key {
     Key::new(name).unwrap()
@@ -137,7 +138,8 @@ fn drain(client: &Client) -> u64 {
     let (interrupt, mut left) = (Interrupt::default(), 0);
     let count = client.store().replicas().unwrap().set().members().len();
     for at in 0..count {
-        let filling = Filling { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until: None };
+        let filling =
+            FillContext { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until: None };
         left += client.with_replicas(|set| set.drain(at, &filling)).unwrap().left_objects;
     }
     left
@@ -269,7 +271,7 @@ fn an_empty_replica_is_filled_and_a_filling_goes_on_where_it_ended() {
     let three = client_of(stores);
     let interrupt = Interrupt::default();
     let fill = |until| {
-        let filling = Filling { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until };
+        let filling = FillContext { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until };
         three.with_replicas(|set| set.sync(&[2], NO_MORE, &filling)).unwrap().remove(0)
     };
     assert_eq!(fill(Some(Instant::now())).copied_objects, 0);
@@ -297,8 +299,12 @@ fn a_sync_never_spreads_damage() {
             memory.create_now(&key(name), &body(text)).unwrap();
         }
         let client = client_of(stores);
-        let filling =
-            Filling { vouching: VOUCHING, monitor: &Silent, interrupt: &Interrupt::default(), until: None };
+        let filling = FillContext {
+            vouching: VOUCHING,
+            monitor: &Silent,
+            interrupt: &Interrupt::default(),
+            until: None,
+        };
         let set = client.store().replicas().unwrap().set();
         if name.starts_with("keys/") {
             set.missed(&set.members()[2], &key(name), Task::Put);
@@ -323,7 +329,8 @@ fn a_sync_copies_what_was_acknowledged_and_not_what_the_others_deleted() {
     memories[1].delete_now(&key("snapshots/h/kept")).unwrap();
     let interrupt = Interrupt::default();
     let sync = |also| {
-        let filling = Filling { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until: None };
+        let filling =
+            FillContext { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until: None };
         client.with_replicas(|set| set.sync(&[0, 1, 2], &also, &filling)).unwrap();
         memories.iter().map(MemoryStore::len).collect::<Vec<_>>()
     };
@@ -458,7 +465,7 @@ fn nothing_acknowledged_is_lost_whatever_fails_and_any_one_replica_is_lost_after
         let interrupt = Interrupt::default();
         for at in 0..3 {
             let filling =
-                Filling { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until: None };
+                FillContext { vouching: VOUCHING, monitor: &Silent, interrupt: &interrupt, until: None };
             let which = [at];
             later.with_replicas(|set| set.sync(&which, NO_MORE, &filling)).unwrap();
         }

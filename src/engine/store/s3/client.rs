@@ -86,9 +86,9 @@ async fn environment(
         (Some(credentials), _) => loader = loader.credentials_provider(credentials),
         // The default chain would try the environment first, ignoring the profile named for this bucket.
         (None, Some(profile)) => {
-            let around = ProviderConfig::without_region().with_http_client(http);
+            let provider = ProviderConfig::without_region().with_http_client(http);
             let named = ProfileFileCredentialsProvider::builder()
-                .configure(&around.with_region(Some(region.clone())))
+                .configure(&provider.with_region(Some(region.clone())))
                 .profile_name(profile);
             loader = loader.profile_name(profile).credentials_provider(named.build());
         }

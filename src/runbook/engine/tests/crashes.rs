@@ -51,7 +51,7 @@ fn a_step_in_doubt_is_checked_repeated_or_asked_about() {
         assert_eq!((reached, world.effects().len()), (expected, effects), "{more}");
         if reached == Reached::People {
             assert_eq!(state.steps["a"].progress, Progress::InDoubt);
-            world.say("a", Deed::Done, "olga", |_| {});
+            world.say("a", OperatorAction::Done, "olga", |_| {});
             assert_eq!((world.again().0, world.effects().len()), (Reached::End(RunEnd::Done), 1));
         }
     }
@@ -121,7 +121,12 @@ fn a_crash_after_any_record_repeats_nothing_that_was_done() {
                 // Whether the crash came before the act or after it, the effects tell.
                 let (path, _) = state.waiting().next().unwrap();
                 let was_done = world.effects().iter().any(|effect| effect == path.split('@').next().unwrap());
-                world.say(path, if was_done { Deed::Done } else { Deed::Repeat }, "olga", |_| {});
+                world.say(
+                    path,
+                    if was_done { OperatorAction::Done } else { OperatorAction::Repeat },
+                    "olga",
+                    |_| {},
+                );
             }
         }
         assert_eq!(world.effects(), expected, "after a crash at record {at}");

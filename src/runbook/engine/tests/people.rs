@@ -12,12 +12,12 @@ fn an_approval_takes_its_quorum_of_different_people_who_are_asked() {
     assert_eq!(reached, Reached::People);
     assert_eq!(world.services.told.lock().unwrap()[0].to, ["team"]);
     for by in ["ann", "ann", "mallory"] {
-        world.say("leave", Deed::Approve, by, |_| {});
+        world.say("leave", OperatorAction::Approve, by, |_| {});
     }
     let (reached, state) = world.again();
     assert_eq!((reached, world.effects().len()), (Reached::People, 0));
     assert_eq!(state.steps["leave"].asked.as_ref().unwrap().answers.len(), 1);
-    world.say("leave", Deed::Approve, "bob", |_| {});
+    world.say("leave", OperatorAction::Approve, "bob", |_| {});
     assert_eq!(world.again().0, Reached::End(RunEnd::Done));
     assert_eq!(world.effects(), ["next"]);
     let ignored = |entry: &Entry| matches!(entry.record, Record::Ignored { .. });
@@ -28,8 +28,8 @@ fn an_approval_takes_its_quorum_of_different_people_who_are_asked() {
 fn one_refusal_refuses() {
     let world = World::new();
     world.run(&(APPROVAL.to_owned() + &mark("next", "")));
-    world.say("leave", Deed::Approve, "ann", |_| {});
-    world.say("leave", Deed::Refuse, "bob", |answer| answer.note = Some("not now".into()));
+    world.say("leave", OperatorAction::Approve, "ann", |_| {});
+    world.say("leave", OperatorAction::Refuse, "bob", |answer| answer.note = Some("not now".into()));
     let (reached, state) = world.again();
     assert_eq!((reached, world.effects().len()), (Reached::Halt, 0));
     assert!(state.halted.unwrap().1.contains("bob refused: not now"));
@@ -39,15 +39,15 @@ fn one_refusal_refuses() {
 fn a_refused_approval_is_not_taken_for_done_and_is_asked_for_again() {
     let world = World::new();
     world.run(&(APPROVAL.to_owned() + &mark("next", "")));
-    world.say("leave", Deed::Approve, "ann", |_| {});
-    world.say("leave", Deed::Refuse, "bob", |_| {});
+    world.say("leave", OperatorAction::Approve, "ann", |_| {});
+    world.say("leave", OperatorAction::Refuse, "bob", |_| {});
     assert_eq!(world.again().0, Reached::Halt);
-    world.say("leave", Deed::Done, "mallory", |_| {});
+    world.say("leave", OperatorAction::Done, "mallory", |_| {});
     let (reached, state) = world.again();
     assert_eq!((reached, world.effects().len()), (Reached::People, 0));
     assert!(state.steps["leave"].asked.as_ref().unwrap().answers.is_empty());
     for by in ["ann", "bob"] {
-        world.say("leave", Deed::Approve, by, |_| {});
+        world.say("leave", OperatorAction::Approve, by, |_| {});
     }
     assert_eq!(world.again().0, Reached::End(RunEnd::Done));
     assert_eq!(world.effects(), ["next"]);
@@ -69,14 +69,14 @@ fn what_a_backup_host_says_counts_for_nothing() {
             (answer.slot, answer.value) = (Some(("web1".into(), role)), Some("all".into()));
         }
     };
-    world.say("pick", Deed::Choose, "web1", by(Role::Writer));
-    world.say("", Deed::Abort, "web1", by(Role::Writer));
+    world.say("pick", OperatorAction::Choose, "web1", by(Role::Writer));
+    world.say("", OperatorAction::Abort, "web1", by(Role::Writer));
     assert_eq!(world.again().0, Reached::People);
-    world.say("pick", Deed::Choose, "ann", by(Role::Maintainer));
+    world.say("pick", OperatorAction::Choose, "ann", by(Role::Maintainer));
     assert_eq!(world.again().0, Reached::Halt);
-    world.say("bad", Deed::Done, "web1", by(Role::Writer));
+    world.say("bad", OperatorAction::Done, "web1", by(Role::Writer));
     assert_eq!(world.again().0, Reached::Halt);
-    world.say("bad", Deed::Done, "ann", by(Role::Maintainer));
+    world.say("bad", OperatorAction::Done, "ann", by(Role::Maintainer));
     assert_eq!(world.again().0, Reached::End(RunEnd::Done));
 }
 
@@ -85,7 +85,7 @@ fn an_answer_is_taken_once_however_often_it_arrives() {
     let world = World::new();
     world.run(&APPROVAL.replace("quorum = 2", "quorum = 3"));
     for _ in 0..3 {
-        world.say("leave", Deed::Approve, "ann", |answer| answer.id = "same".into());
+        world.say("leave", OperatorAction::Approve, "ann", |answer| answer.id = "same".into());
         assert_eq!(world.again().0, Reached::People);
     }
     let read = world.runs.read("r-1").unwrap();
@@ -142,16 +142,16 @@ fn a_choice_and_what_people_saw_are_seen_by_later_steps() {
                 [[step]]\nid = \"say\"\nkind = \"command\"\n\
                 run = [\"echo\", \"{{ steps.pick.output }} {{ steps.look.output }} {{ steps.look.by }}\"]\n";
     world.run(body);
-    world.say("pick", Deed::Choose, "ann", |answer| answer.value = Some("some".into()));
-    world.say("pick", Deed::Choose, "ann", |answer| answer.value = Some("all".into()));
+    world.say("pick", OperatorAction::Choose, "ann", |answer| answer.value = Some("some".into()));
+    world.say("pick", OperatorAction::Choose, "ann", |answer| answer.value = Some("all".into()));
     assert_eq!(world.again().0, Reached::People);
-    world.say("look", Deed::Ack, "ann", |_| {});
+    world.say("look", OperatorAction::Ack, "ann", |_| {});
     assert_eq!(
         world.again().0,
         Reached::People,
         "an answer without the text that is asked for does not count"
     );
-    world.say("look", Deed::Ack, "ann", |answer| answer.note = Some("42".into()));
+    world.say("look", OperatorAction::Ack, "ann", |answer| answer.note = Some("42".into()));
     let (_, state) = world.again();
     assert_eq!(state.steps["say"].output, "all 42 ann");
 }

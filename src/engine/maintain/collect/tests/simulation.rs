@@ -1,4 +1,5 @@
-//! Backups, collectors and people side by side on one store, each operation in a random order, with crashes.
+//! Backups, collectors and people side by side, each operation in a random order, with crashes. They share
+//! one store, or three replicas that miss writes.
 //!
 //! `LIFEBOAT_TEST_COLLECT_RUNS=100000` makes so many runs, `LIFEBOAT_TEST_COLLECT_SEED=N` begins at another
 //! seed. After every operation the chunks of all acknowledged snapshots must be there, and no reader may be
@@ -13,17 +14,19 @@ use std::time::Duration;
 
 use crate::base::time::Clock as _;
 use crate::maintain::collect::report::Ending;
+use crate::maintain::collect::tests::replicas::{StagedReplicas, client_of};
 use crate::maintain::collect::tests::stage::{Broken, Dice, Stage, Staged};
 use crate::maintain::collect::tests::world::{LEAVER, World};
 use crate::repo::epoch_store;
-use crate::repo::forget::{self, Decisions, Deed};
+use crate::repo::forget::{self, DecisionKind, Decisions};
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::revoke::{RevokeError, revoke};
 use crate::repo::session::Session;
 use crate::repo::snapshot;
 use crate::repo::visible::{Return, Visibility};
-use crate::store::BlockingStore as _;
 use crate::store::client::Client;
+use crate::store::memory::MemoryStore;
+use crate::store::{BlockingStore as _, Store};
 
 /// A rule of the protocol that is left out, to see whether the simulation finds it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -69,8 +72,10 @@ impl Run {
     /// The repository as a new process sees it.
     fn process(&self, process: usize, eagerness: u64, broken: Broken) -> Repository {
         let keyring = if process == LEAVING { LEAVER.clone() } else { self.world.keyring().clone() };
+        let stores = &self.world.stores;
+        let away = Some(self.roll(6) as usize).filter(|at| stores.len() > 1 && *at < stores.len());
         let staged = Staged {
-            inner: self.world.store.clone(),
+            inner: stores[usize::from(away == Some(0))].clone(),
             stage: Arc::clone(&self.stage),
             process,
             eagerness,
@@ -78,7 +83,11 @@ impl Run {
             dead: Arc::default(),
             listing: Arc::default(),
         };
-        let client = Client::new(Arc::new(staged)).unwrap();
+        let store: Arc<dyn Store> = match stores.len() {
+            1 => Arc::new(staged),
+            _ => Arc::new(StagedReplicas { staged, replicas: client_of(stores, away) }),
+        };
+        let client = Client::new(store).unwrap();
         self.world.repository_of(keyring, &process.to_string(), client)
     }
 
@@ -141,7 +150,7 @@ impl Run {
                 continue;
             }
             let Ok(decisions) = Decisions::read(client, keyring) else { continue };
-            let undo = decisions.undo(Deed::Forget, &[chosen.id]);
+            let undo = decisions.undo(DecisionKind::Forget, &[chosen.id]);
             if undo.undoes.is_empty() || forget::decide(client, keyring, undo, chosen.time).is_err() {
                 continue;
             }
@@ -179,18 +188,22 @@ impl Run {
     /// The visibility that readers go by; read anew only after a change, for signatures take time.
     fn visibility(&self) -> Visibility {
         let mut hasher = blake3::Hasher::new();
-        for prefix in ["epochs/", "decisions/"] {
-            for meta in self.world.store.list_now(prefix).unwrap() {
-                hasher.update(meta.key.as_str().as_bytes());
-                hasher.update(&self.world.store.get_now(&meta.key, u64::MAX).unwrap());
+        // A reader repairs replicas, so it gets copies of them.
+        let copies: Vec<MemoryStore> = self.world.stores.iter().map(|_| MemoryStore::new()).collect();
+        for (store, copy) in self.world.stores.iter().zip(&copies) {
+            for meta in ["epochs/", "decisions/"].iter().flat_map(|prefix| store.list_now(prefix).unwrap()) {
+                let body = store.get_now(&meta.key, u64::MAX).unwrap();
+                hasher.update(meta.key.as_str().as_bytes()).update(&body);
+                copy.overwrite(&meta.key, body);
             }
+            hasher.update(b"\n");
         }
         let state = hasher.finalize();
         let mut seen = self.seen.lock().unwrap();
         match &*seen {
             Some((known, visibility)) if *known == state => visibility.clone(),
             _ => {
-                let read = Visibility::read(&self.world.client(), self.world.keyring()).unwrap();
+                let read = Visibility::read(&client_of(&copies, None), self.world.keyring()).unwrap();
                 seen.insert((state, read)).1.clone()
             }
         }
@@ -247,18 +260,18 @@ impl Run {
     }
 }
 
-/// Plays one run; panics if a promise is broken.
-fn play(seed: u64, without: Without) {
+/// Plays one run, and returns the number of its operations; panics if a promise is broken.
+fn play(seed: u64, replicas: usize, without: Without) -> u64 {
     let mut dice = Dice::new(seed);
     let run = Run {
-        world: World { ignores_the_floor: without == Without::Floor, ..World::new() },
+        world: World { ignores_the_floor: without == Without::Floor, ..World::on(replicas) },
         stage: Stage::new(PROCESSES),
         without,
         dice: Mutex::new(Dice::new(seed ^ 1)),
         seen: Mutex::default(),
     };
     let mishaps = [0, 5, 30][dice.roll(3) as usize];
-    thread::scope(|scope| {
+    let operations = thread::scope(|scope| {
         for process in 0..PROCESSES {
             let mut own = Dice::new(seed.wrapping_mul(31).wrapping_add(process as u64) ^ run.roll(1 << 40));
             let run = &run;
@@ -274,7 +287,7 @@ fn play(seed: u64, without: Without) {
             });
         }
         let mut broken = None;
-        run.stage.direct(&mut dice, mishaps, || {
+        let operations = run.stage.direct(&mut dice, mishaps, || {
             // The others have to end before the test can fail.
             if broken.is_none() {
                 broken = catch_unwind(AssertUnwindSafe(|| run.look())).err();
@@ -283,8 +296,10 @@ fn play(seed: u64, without: Without) {
         if let Some(broken) = broken {
             std::panic::resume_unwind(broken);
         }
+        operations
     });
     run.clean();
+    operations
 }
 
 fn number(name: &str, otherwise: u64) -> u64 {
@@ -293,9 +308,9 @@ fn number(name: &str, otherwise: u64) -> u64 {
 
 /// Plays runs until one fails, a few side by side, for each mostly waits for its own threads; the seed of one
 /// that failed.
-fn first_failure(seeds: std::ops::Range<u64>, without: Without) -> Option<u64> {
+fn first_failure(seeds: std::ops::Range<u64>, replicas: usize, without: Without) -> Option<u64> {
     let next = AtomicU64::new(seeds.start);
-    let failed = Mutex::new(None);
+    let (failed, operations) = (Mutex::new(None), AtomicU64::new(0));
     thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| {
@@ -304,13 +319,15 @@ fn first_failure(seeds: std::ops::Range<u64>, without: Without) -> Option<u64> {
                     if seed >= seeds.end {
                         return;
                     }
-                    if catch_unwind(|| play(seed, without)).is_err() {
-                        *failed.lock().unwrap() = Some(seed);
+                    match catch_unwind(|| play(seed, replicas, without)) {
+                        Ok(count) => drop(operations.fetch_add(count, Ordering::Relaxed)),
+                        Err(_) => *failed.lock().unwrap() = Some(seed),
                     }
                 }
             });
         }
     });
+    println!("{} operations in runs that held", operations.into_inner());
     failed.into_inner().unwrap()
 }
 
@@ -318,7 +335,23 @@ fn first_failure(seeds: std::ops::Range<u64>, without: Without) -> Option<u64> {
 fn nothing_acknowledged_is_lost_and_nothing_is_garbage_for_ever() {
     let first = number("LIFEBOAT_TEST_COLLECT_SEED", 0);
     let runs = number("LIFEBOAT_TEST_COLLECT_RUNS", 300);
-    assert_eq!(first_failure(first..first + runs, Without::Nothing), None, "the seed of a run that failed");
+    assert_eq!(
+        first_failure(first..first + runs, 1, Without::Nothing),
+        None,
+        "the seed of a run that failed"
+    );
+}
+
+/// Replicas are asked by several threads, so a seed does not always repeat the same run.
+#[test]
+fn nothing_acknowledged_is_lost_when_replicas_miss_writes() {
+    let first = number("LIFEBOAT_TEST_COLLECT_SEED", 0);
+    let runs = number("LIFEBOAT_TEST_COLLECT_RUNS", 100);
+    assert_eq!(
+        first_failure(first..first + runs, 3, Without::Nothing),
+        None,
+        "the seed of a run that failed"
+    );
 }
 
 #[test]
@@ -334,7 +367,7 @@ fn every_rule_that_is_left_out_is_missed() {
         Without::Closing,
     ];
     for without in rules {
-        let found = first_failure(0..3000, without);
+        let found = first_failure(0..3000, 1, without);
         println!("without {without:?}: found by seed {found:?}");
         assert!(found.is_some(), "without {without:?} nothing goes wrong");
     }

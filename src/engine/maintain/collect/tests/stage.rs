@@ -94,16 +94,19 @@ impl Stage {
         self.changed.notify_all();
     }
 
-    /// Lets the processes move until all have ended; calls `look` whenever none moves.
-    pub fn direct(&self, dice: &mut Dice, mishaps: u64, mut look: impl FnMut()) {
+    /// Lets the processes move until all have ended; calls `look` whenever none moves. Returns the number of
+    /// operations.
+    pub fn direct(&self, dice: &mut Dice, mishaps: u64, mut look: impl FnMut()) -> u64 {
+        let mut operations = 0;
         loop {
             let mut state = self.lock();
             while state.running > 0 {
                 state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
             }
             if state.waiting.is_empty() {
-                return;
+                return operations;
             }
+            operations += 1;
             look();
             let all: u64 = state.waiting.values().sum();
             let mut at = dice.roll(all);
@@ -151,7 +154,16 @@ pub struct Staged {
 }
 
 impl Staged {
-    fn act<T>(&self, operation: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
+    pub fn act<T>(&self, operation: impl FnOnce() -> Result<T, StoreError>) -> Result<T, StoreError> {
+        self.act_in_parts(|| (), operation)
+    }
+
+    /// Like `act`, but a process that dies before `operation` has already done `begin`.
+    pub fn act_in_parts<T>(
+        &self,
+        begin: impl FnOnce(),
+        operation: impl FnOnce() -> Result<T, StoreError>,
+    ) -> Result<T, StoreError> {
         let mut dead = self.dead.lock().unwrap_or_else(PoisonError::into_inner);
         if *dead {
             return Err(failure());
@@ -161,13 +173,18 @@ impl Staged {
             Turn::LoseAnswer => operation().and_then(|_| Err(failure())),
             Turn::Die { after } => {
                 *dead = true;
-                if after { operation().and_then(|_| Err(failure())) } else { Err(failure()) }
+                if after {
+                    drop(operation());
+                } else {
+                    begin();
+                }
+                Err(failure())
             }
         }
     }
 }
 
-fn failure() -> StoreError {
+pub fn failure() -> StoreError {
     StoreError::Io {
         location: "memory".into(),
         key: "any".into(),

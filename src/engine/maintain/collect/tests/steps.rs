@@ -11,7 +11,7 @@ use crate::maintain::collect::tests::world::World;
 use crate::pack::reader::pack_name;
 use crate::repo::damage::{self, BadPack, KnownDamage};
 use crate::repo::epoch_store;
-use crate::repo::forget::{self, Decisions, Deed};
+use crate::repo::forget::{self, DecisionKind, Decisions};
 use crate::repo::open::OpenError;
 use crate::repo::session::SessionError;
 use crate::repo::snapshot;
@@ -86,7 +86,7 @@ fn what_is_taken_back_before_the_end_of_a_collection_is_kept() {
     world.forget(&repository, old.id).unwrap();
     assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, Ending::Waits);
     let decisions = Decisions::read(&client, keyring).unwrap();
-    forget::decide(&client, keyring, decisions.undo(Deed::Forget, &[old.id]), old.time).unwrap();
+    forget::decide(&client, keyring, decisions.undo(DecisionKind::Forget, &[old.id]), old.time).unwrap();
     let answer = || Visibility::read(&client, keyring).unwrap().judge_return(&old);
     assert_eq!(answer(), Return::Undecided);
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().packs_deleted, 0);
@@ -204,6 +204,46 @@ fn one_machine_alone_collects_where_a_store_cannot_keep_two_apart() {
     let error = world.collect(&repository, IMPATIENT).unwrap_err();
     assert!(error.to_string().starts_with("here collects garbage"), "{error}");
     world.collect(&world.plain(), IMPATIENT).unwrap();
+    let old = world.back_up(&repository, &[2]).unwrap();
+    world.forget(&repository, old.id).unwrap();
+    world.takes_over = true;
+    assert_eq!(world.collect(&repository, IMPATIENT).unwrap().packs_deleted, 2);
+    (world.machine, world.takes_over) = ("here", false);
+    let error = world.collect(&repository, IMPATIENT).unwrap_err();
+    assert!(error.to_string().starts_with("there collects garbage"), "{error}");
+}
+
+#[test]
+fn runs_that_are_short_of_time_finish_a_collection_between_them() {
+    let mut world = World::new();
+    let repository = world.plain();
+    let [old, new] = [1, 2].map(|content| world.back_up(&repository, &[content]).unwrap());
+    world.forget(&repository, old.id).unwrap();
+    // The clock advances by a second whenever it is read.
+    world.max_time = Some(Duration::from_secs(4));
+    let runs = (0..20).map(|_| world.collect(&repository, IMPATIENT).unwrap().ending);
+    let cut_short = runs.take_while(|ending| *ending == Ending::OutOfTime).count();
+    assert!((2..20).contains(&cut_short), "{cut_short}");
+    assert_eq!((world.count("packs/"), world.count("snapshots/"), world.is_whole(&new.id)), (2, 1, true));
+}
+
+#[test]
+fn no_copy_is_deleted_while_none_can_be_read() {
+    let world = World::new();
+    let repository = world.plain();
+    let both = [(); 2].map(|()| repository.clone().begin_session("host", world.clock.now()).unwrap());
+    for (session, indexed, _) in both {
+        world.finish(session, &indexed, &[1]).unwrap();
+    }
+    let id = world.known().snapshots.values().next().unwrap().1[0];
+    let mut twins = world.keys("packs/", 1);
+    twins.retain(|key| world.known().packs[&pack_name(key.as_str()).unwrap()] == [id]);
+    assert_eq!(twins.len(), 2);
+    for key in &twins {
+        world.store.overwrite(key, vec![0; world.store.stat_now(key).unwrap().size as usize]);
+    }
+    assert_eq!(world.collect(&repository, IMPATIENT).unwrap().damaged.len(), 1);
+    assert!(twins.iter().all(|key| world.store.stat_now(key).is_ok()));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicI64, Ordering};
-use std::sync::{Arc, LazyLock, Mutex, MutexGuard, PoisonError};
+use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use crate::base::ids::{ChunkId, ChunkKind, PackName, SnapshotId};
@@ -16,11 +16,12 @@ use crate::index::segment::SegmentRows;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::CollectReport;
+use crate::maintain::collect::tests::replicas::client_of;
 use crate::maintain::collect::{CollectOptions, Context, collect};
 use crate::pack::reader::{chunk_id, pack_key, pack_name};
 use crate::pack::writer::PackWriter;
 use crate::repo::config::{ChunkerSpec, Config};
-use crate::repo::forget::{self, Deed, New};
+use crate::repo::forget::{self, DecisionKind, New};
 use crate::repo::keyring::Keyring;
 use crate::repo::open::{LocalPaths, OpenError, Repository};
 use crate::repo::read::IndexedRepository;
@@ -60,7 +61,7 @@ impl Clock for Ticking {
     }
 
     fn elapsed(&self) -> Duration {
-        Duration::ZERO
+        Duration::from_secs(self.0.fetch_add(1, Ordering::Relaxed) as u64)
     }
 }
 
@@ -78,21 +79,29 @@ pub struct Known {
 }
 
 pub struct World {
+    /// The only store, or the first replica.
     pub store: MemoryStore,
+    pub stores: Vec<MemoryStore>,
     pub clock: Ticking,
     pub known: Mutex<Known>,
     pub interrupt: Interrupt,
     /// Backups count as acknowledged even if a collection has overtaken them.
     pub ignores_the_floor: bool,
     pub repack: Option<RepackLimits>,
+    pub max_time: Option<Duration>,
+    pub takes_over: bool,
     pub machine: &'static str,
     pub local: tempfile::TempDir,
 }
 
 impl World {
     pub fn new() -> Self {
-        let store = MemoryStore::new();
-        let client = Client::new(Arc::new(store.clone())).unwrap();
+        Self::on(1)
+    }
+
+    pub fn on(replicas: usize) -> Self {
+        let stores: Vec<MemoryStore> = (0..replicas).map(|_| MemoryStore::new()).collect();
+        let client = client_of(&stores, None);
         KEYS.0.create(&client, KEYS.1.root("tests").unwrap()).unwrap();
         // Nothing here has to outlive the test, so it need not wait for a disk.
         let memory = Path::new("/dev/shm");
@@ -100,12 +109,15 @@ impl World {
         let local = tempfile::tempdir_in(base).unwrap();
         let (clock, known, interrupt) = Default::default();
         Self {
-            store,
+            store: stores[0].clone(),
+            stores,
             clock,
             known,
             interrupt,
             ignores_the_floor: false,
             repack: None,
+            max_time: None,
+            takes_over: false,
             machine: "here",
             local,
         }
@@ -120,7 +132,7 @@ impl World {
     }
 
     pub fn client(&self) -> Client {
-        Client::new(Arc::new(self.store.clone())).unwrap()
+        client_of(&self.stores, None)
     }
 
     /// The repository as machine `name` sees it through `client`.
@@ -273,24 +285,35 @@ impl World {
             is_dry_run: false,
             only_deletes: false,
             patience,
-            max_time: None,
+            max_time: self.max_time,
             repack: self.repack,
-            takes_over: false,
+            takes_over: self.takes_over,
         };
         collect(context, options)
     }
 
     pub fn forget(&self, repository: &Repository, id: SnapshotId) -> Result<(), forget::DecisionError> {
         self.known().unwanted.insert(id);
-        let new = New { deed: Deed::Forget, snapshots: vec![id], until: None, undoes: vec![] };
+        let new = New { deed: DecisionKind::Forget, snapshots: vec![id], until: None, undoes: vec![] };
         forget::decide(repository.client(), &KEYS.1, new, self.clock.now()).map(drop)
     }
 
-    /// The chunks that are stored.
+    /// The keys below `prefix` that at least `holders` stores have.
+    pub fn keys(&self, prefix: &str, holders: usize) -> Vec<Key> {
+        let listed = self.stores.iter().flat_map(|store| store.list_now(prefix).unwrap());
+        let mut keys: Vec<Key> = listed.map(|meta| meta.key).collect();
+        keys.sort_unstable();
+        keys.chunk_by(PartialEq::eq)
+            .filter(|same| same.len() >= holders)
+            .map(|same| same[0].clone())
+            .collect()
+    }
+
+    /// The chunks that a majority of the stores has.
     pub fn chunks_there(&self) -> HashSet<ChunkId> {
-        let packs = self.store.list_now("packs/").unwrap();
+        let packs = self.keys("packs/", self.stores.len() / 2 + 1);
         let known = self.known();
-        let names = packs.iter().filter_map(|meta| pack_name(meta.key.as_str()));
+        let names = packs.iter().filter_map(|key| pack_name(key.as_str()));
         names.flat_map(|name| known.packs[&name].clone()).collect()
     }
 
@@ -302,11 +325,11 @@ impl World {
 
     pub fn store_has_snapshot(&self, id: &SnapshotId) -> bool {
         let key = crate::repo::snapshot::object_key("host", id).unwrap();
-        self.store.stat_now(&key).is_ok()
+        self.stores.iter().any(|store| store.stat_now(&key).is_ok())
     }
 
     pub fn count(&self, prefix: &str) -> usize {
-        self.store.list_now(prefix).unwrap().len()
+        self.keys(prefix, 1).len()
     }
 }
 

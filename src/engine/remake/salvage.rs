@@ -1,0 +1,139 @@
+//! Replaces damaged snapshots with what is left of them.
+//!
+//! A snapshot that refers to lost data stops every `prune`. Its replacement is an incomplete copy in the same
+//! repository: lost parts of files become zeros, lost directories become empty, and each such entry records
+//! the loss, so that a restore still reports it. The replacement keeps the identity of the original, so a
+//! `copy` from a repository that has the complete snapshot replaces it in turn.
+//!
+//! Contents are only read in packs that are known to be damaged. Finding new damage is the job of `check`.
+
+use std::collections::HashSet;
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::ids::SnapshotId;
+use crate::browse::error::BrowseError;
+use crate::browse::reading::{Reading, at, root_of};
+use crate::remake::Context;
+use crate::remake::copy::{transfer, with_losses};
+use crate::remake::error::RemakeError;
+use crate::remake::rebuild::{Loss, Losses};
+use crate::remake::source::{Reuse, Walk, readable_len};
+use crate::remake::target::Target;
+use crate::repo::author::is_known;
+use crate::repo::lookup::show;
+use crate::repo::snapshot::{RootChunks, Snapshot};
+use crate::repo::tree::{ChunkList, EntryKind};
+
+pub struct Salvager<'a> {
+    reading: &'a Reading<'a>,
+    context: &'a Context<'a>,
+    /// All visible snapshots.
+    snapshots: &'a [Snapshot],
+    target: Target<'a>,
+    /// Keys of the trees that have nothing lost below them. Snapshots share most of their trees.
+    intact: HashSet<[u8; 16]>,
+}
+
+/// One step of the search for losses.
+enum Step {
+    Read {
+        path: Vec<u8>,
+        tree: ChunkList,
+    },
+    /// Everything below a tree has been examined.
+    Finish {
+        key: [u8; 16],
+        losses_before: u64,
+    },
+}
+
+impl<'a> Salvager<'a> {
+    pub fn new(reading: &'a Reading<'a>, snapshots: &'a [Snapshot], context: &'a Context<'a>) -> Self {
+        let target = Target::new(reading.repository.repository().clone(), context);
+        Self { reading, context, snapshots, target, intact: HashSet::new() }
+    }
+
+    /// The files and directories of `snapshot` that have lost data. Writes nothing.
+    pub fn losses(&mut self, snapshot: &Snapshot) -> Result<Losses, RemakeError> {
+        let mut losses = Losses::default();
+        let mut steps = vec![Step::Read { path: Vec::new(), tree: root_of(snapshot)? }];
+        while let Some(step) = steps.pop() {
+            let (path, tree) = match step {
+                Step::Read { tree, .. } if self.intact.contains(&tree.key(b"")) => continue,
+                Step::Read { path, tree } => (path, tree),
+                Step::Finish { key, losses_before } => {
+                    self.intact.extend((losses.count == losses_before).then_some(key));
+                    continue;
+                }
+            };
+            steps.push(Step::Finish { key: tree.key(b""), losses_before: losses.count });
+            let entries = match self.reading.tree(&path, &tree) {
+                Err(error) if is_loss(&error) && !path.is_empty() => {
+                    losses.add(Loss { path: show(&path), why: "everything in it is lost".into() });
+                    continue;
+                }
+                entries => entries?,
+            };
+            for entry in entries {
+                let path = [&path[..], b"/", &entry.name].concat();
+                if entry.kind == EntryKind::Dir {
+                    steps.push(Step::Read { path, tree: entry.chunks });
+                } else if let Some(why) = self.loss_in(&path, &entry.chunks)? {
+                    losses.add(Loss { path: show(&path), why: why.into() });
+                }
+            }
+        }
+        Ok(losses)
+    }
+
+    /// Describes how much of a file is lost, if anything.
+    fn loss_in(&self, path: &[u8], chunks: &ChunkList) -> Result<Option<&'static str>, BrowseError> {
+        let (mut all, mut lost) = (0u64, 0u64);
+        let listed = self.reading.each_id(path, chunks, |id| {
+            let len = readable_len(self.reading.repository, &id).map_err(|error| at(path, error))?;
+            (all, lost) = (all + 1, lost + u64::from(len.is_none()));
+            Ok(())
+        });
+        match listed {
+            Err(error) if !is_loss(&error) => Err(error),
+            Ok(()) if lost == 0 => Ok(None),
+            Ok(()) if lost < all => Ok(Some("parts of it are lost")),
+            _ => Ok(Some("its contents are lost")),
+        }
+    }
+
+    /// Stores what is left of `old`, then forgets `old`. Returns the new snapshot and its losses; `None` if
+    /// everything could be read after all.
+    pub fn replace(&mut self, old: &Snapshot) -> Result<Option<(SnapshotId, Losses)>, RemakeError> {
+        let Self { reading, context, snapshots, target, intact } = self;
+        let repository = reading.repository.repository();
+        let is_untrusted = !is_known(repository.client(), repository.keyring(), old);
+        let (origin, replaces) = old.lineage(repository.id(), true);
+        let (mut lost, mut earlier) = (Losses::default(), None);
+        let made = target.commit(&old.host, |place| {
+            let walk = Walk { reading, place, reuse: Reuse::Intact(intact) };
+            let (root, losses) = transfer(&walk, context, old, None)?;
+            lost = losses;
+            let away = repository.client().away();
+            if !away.is_empty() {
+                return Err(RemakeError::Away { away: away.join(", ") });
+            }
+            let root = RootChunks::spell(&root);
+            // An interrupted run may have stored the replacement already.
+            let is_same = |one: &&Snapshot| {
+                one.id != old.id && (one.origin, one.replaces, &one.root) == (origin, replaces, &root)
+            };
+            earlier = snapshots.iter().find(is_same).map(|one| one.id);
+            let (faults, attachments) = (old.faults + lost.count, with_losses(&old.attachments, &lost));
+            let new = Snapshot { root, faults, attachments, origin, replaces, is_untrusted, ..old.clone() };
+            Ok(Some(new).filter(|_| lost.count > 0 && earlier.is_none()))
+        })?;
+        let Some(new) = made.map(|new| new.id).or(earlier) else { return Ok(None) };
+        target.forget(vec![old.id])?;
+        Ok(Some((new, lost)))
+    }
+}
+
+fn is_loss(error: &BrowseError) -> bool {
+    matches!(error, BrowseError::Read { source, .. } if source.kind() == ErrorKind::Damage)
+}
