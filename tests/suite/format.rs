@@ -200,3 +200,28 @@ fn the_script_restores_a_protected_snapshot_that_another_machine_forgot() {
     hidden.iter().for_each(|(bytes, path)| fs::write(path, bytes).unwrap());
     recover(&world.path("repo"), &world.path("identity"), &world.path("out"));
 }
+
+/// Each rule needs only some of the participants to fail, which keeps the number of states small.
+#[test]
+fn the_model_of_the_protocol_holds_and_fails_without_any_of_its_rules() {
+    if !has_tools() {
+        return;
+    }
+    let verdict = |options: &str| {
+        let mut command = Command::new("python3");
+        command.arg("-B").arg(fixtures().join("collector_model.py")).args(options.split(' '));
+        String::from_utf8(command.output().unwrap().stdout).unwrap().lines().last().unwrap().to_owned()
+    };
+    for (options, rules) in [
+        (
+            "--writers 1 --collectors 1 --cycles 1 --revoke",
+            "exclude floor remark settled ledger patience closing",
+        ),
+        ("--writers 1 --collectors 2 --cycles 1", "numbers"),
+    ] {
+        assert!(verdict(options).starts_with("holds in all"), "{options}");
+        for rule in rules.split(' ') {
+            assert!(verdict(&format!("{options} --without {rule}")).starts_with("BROKEN"), "{rule}");
+        }
+    }
+}
