@@ -56,6 +56,7 @@ impl Machine {
             let has_ended = machine.nspawn.try_wait().unwrap().is_some();
             if has_ended || begun.elapsed() > BOOT_LIMIT {
                 let log = fs::read_to_string(shared.join("boot.log")).unwrap_or_default();
+                assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "no container boots\n{log}");
                 eprintln!("skipped: no container boots here\n{log}");
                 return None;
             }
@@ -175,17 +176,28 @@ fn a_machine_is_set_up_lives_through_bad_nights_and_begins_again_from_its_kit() 
     drop(old);
 
     let Some(new) = Machine::boot(shared.path()) else { panic!("the second machine does not boot") };
-    let rescued = new.succeed(
-        "mkdir /backup; cp -a /shared/repo /backup/; echo 'correct horse' > /root/pass; cd /root
-        tar xf /shared/lifeboat-kit-*.tar
-        clock '2035-06-07 12:00:00'
-        lifeboat-kit/lifeboat kit open --passphrase-file pass
-        export LIFEBOAT_REPO=/backup/repo LIFEBOAT_PASSPHRASE_FILE=/root/pass
-        lifeboat-kit/lifeboat rescue --target / --confirm \"$(hostname)\"
-        diff -r /home/alice /shared/alice && stat -c '%n %y %a %u' /home/alice/* > a
+    new.succeed("mkdir /backup; cp -a /shared/repo /backup/; echo 'correct horse' > /root/pass");
+    let typed = [
+        "tar xf /shared/lifeboat-kit-*.tar",
+        "lifeboat-kit/lifeboat kit open --passphrase-file pass",
+        "export LIFEBOAT_REPO=/backup/repo LIFEBOAT_PASSPHRASE_FILE=/root/pass",
+        "lifeboat-kit/lifeboat rescue --target / --confirm \"$(hostname)\"",
+    ];
+    let begun = Instant::now();
+    let rescued = new.succeed(&format!(
+        "set -e; cd /root; clock '2035-06-07 12:00:00'
+{}",
+        typed.join(
+            "
+"
+        )
+    ));
+    println!("from the kit to verified data: {} commands, {:.1?}", typed.len(), begun.elapsed());
+    assert!(rescued.contains("lifeboat-kit/lifeboat"), "{rescued}");
+    new.succeed(
+        "set -e; diff -r /home/alice /shared/alice; stat -c '%n %y %a %u' /home/alice/* > /root/a
         cd /shared; stat -c '/home/%n %y %a %u' alice/* | diff - /root/a",
     );
-    assert!(rescued.contains("lifeboat-kit/lifeboat"), "{rescued}");
 
     // It backs itself up again: from an odd path, without its cache, into a directory of another user.
     new.succeed(

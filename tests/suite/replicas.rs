@@ -20,7 +20,8 @@ impl Replicated {
     fn new() -> Self {
         let world = Self::configured();
         let recipient = fs::read_to_string(world.path("recipient")).unwrap();
-        world.expect(0, &["init", "--recipient", &recipient]);
+        let made = world.expect(0, &["init", "--recipient", &recipient]);
+        assert!(made.stdout.contains("--repo main\n"), "the next step must write to all replicas: {made:?}");
         make_sample(&world.path("source"));
         world
     }
@@ -855,7 +856,8 @@ fn with_one_of_three_replicas_left_reading_takes_hardly_longer() {
         world.expect(0, words);
         began.elapsed()
     };
-    let healthy = time(&["ls", "latest"]);
+    let both = |target| [time(&["ls", "latest"]), time(&["restore", "latest", "--target", target])];
+    let healthy = both("healthy");
     // One refuses connections, the other takes them and never answers.
     let refusing = std::net::TcpListener::bind("127.0.0.1:0").unwrap().local_addr().unwrap().port();
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
@@ -867,9 +869,11 @@ fn with_one_of_three_replicas_left_reading_takes_hardly_longer() {
         configuration = format!("{before}name = '{name}'\nurl = '{url}'{after}");
     }
     fs::write(world.path("lifeboat.toml"), configuration).unwrap();
-    let took = time(&["ls", "latest"]);
-    assert!(took < healthy + std::time::Duration::from_secs(4), "{healthy:?}, then {took:?}");
-    println!("{healthy:?} with all replicas, {took:?} with one of three");
+    for (healthy, took) in healthy.into_iter().zip(both("degraded")) {
+        println!("{healthy:?} with all replicas, {took:?} with one of three");
+        // The goal is 2 s; the rest is for a busy machine.
+        assert!(took < healthy + std::time::Duration::from_secs(4), "{healthy:?}, then {took:?}");
+    }
 }
 
 #[test]
@@ -987,4 +991,17 @@ fn the_data_of_a_snapshot_whose_record_is_lost_is_not_called_garbage() {
     world.expect(4, &["replica", "remove", "c", "--delete-objects"]);
     world.expect(0, &["replica", "sync", "--from", "c"]);
     assert_eq!(world.objects("a"), world.objects("c"));
+}
+
+#[test]
+fn the_scheduled_sync_brings_a_replica_up_to_date() {
+    let world = Replicated::new();
+    let configuration = fs::read_to_string(world.path("lifeboat.toml")).unwrap();
+    fs::write(world.path("lifeboat.toml"), configuration + "schedule = 'daily 02:17'\n").unwrap();
+    world.lose("c");
+    world.expect(6, &["schedule", "run", "backup-sample"]);
+    world.bring_back("c");
+    assert_ne!(world.objects("c"), world.objects("a"));
+    world.expect(0, &["schedule", "run", "sync-main"]);
+    assert_eq!(world.objects("c"), world.objects("a"));
 }

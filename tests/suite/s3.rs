@@ -14,7 +14,7 @@ use lifeboat::store::s3::{S3Store, options::S3Options};
 
 use crate::program::{Run, Sandbox, finish};
 use crate::seaweed::{OWNER, READER, weed};
-use crate::world::{assert_same, make_sample};
+use crate::world::{assert_same, make_sample, noise};
 
 /// A home with an identity, and a bucket it may use.
 struct Bucket {
@@ -50,6 +50,36 @@ impl Bucket {
 
 fn assert_ok(run: &Run) {
     assert_eq!(run.status, Some(0), "{run:?}");
+}
+
+/// Backs up, forgets, repacks, checks and restores in the bucket at `url`.
+pub fn live_through(url: String, credentials: (&str, &str)) {
+    let bucket = Bucket::new(url);
+    let succeed = |line: &str| {
+        let run = finish(bucket.command(&line.split(' ').collect::<Vec<_>>(), credentials));
+        assert_ok(&run);
+        run.stdout
+    };
+    let source = bucket.sandbox.path("source");
+    make_sample(&source);
+    succeed(&format!("init --recipient {}", bucket.recipient));
+    for round in 100..103 {
+        std::fs::write(source.join("changes"), noise(500_000, round)).unwrap();
+        succeed("backup source");
+    }
+    succeed("forget --keep-last 1");
+    let pruned: serde_json::Value = serde_json::from_str(&succeed("prune --max-unused 0% --json")).unwrap();
+    let freed = pruned["bytes_freed"].as_u64().unwrap() - pruned["bytes_written"].as_u64().unwrap();
+    assert!(pruned["snapshots_deleted"] == 2 && pruned["packs_repacked"] != 0 && freed > 900_000, "{pruned}");
+    succeed("check --read-data");
+    succeed(&format!("restore latest:{} --target out", source.display()));
+    assert_same(&source, &bucket.sandbox.path("out"));
+}
+
+#[test]
+fn a_repository_lives_on_seaweedfs() {
+    let Some(weed) = weed() else { return };
+    live_through(weed.url(), OWNER);
 }
 
 #[test]

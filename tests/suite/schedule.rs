@@ -79,6 +79,14 @@ fn ten_lines_schedule_backups_pruning_checks_and_drills_and_each_does_its_work()
 }
 
 #[test]
+fn a_job_that_runs_several_times_a_day_is_forgotten_daily() {
+    let world = scheduled();
+    assert!(run(&world, &["schedule", "list"]).stdout.contains("sun 04:20"));
+    fs::write(world.path("lifeboat.toml"), CONFIGURATION.replace("daily 02:17", "hourly")).unwrap();
+    assert!(run(&world, &["schedule", "list"]).stdout.contains("daily 04:20"));
+}
+
+#[test]
 fn installing_follows_the_configuration_and_touches_nothing_that_others_wrote() {
     let world = scheduled();
     assert_eq!(install(&world).lines().count(), 8);
@@ -420,15 +428,45 @@ def steps(part):
 print(json.dumps(steps(YAML(typ='safe').load(open(sys.argv[1])))))
 ";
 
+/// Runs a Jenkinsfile in Groovy, as Jenkins does, and prints each shell step as a JSON string. This checks
+/// the syntax, but not the names of Jenkins' directives.
+const JENKINS_STEPS: &str = "\
+abstract class Pipeline extends Script {
+    def methodMissing(String name, arguments) {
+        if (name == 'sh') println groovy.json.JsonOutput.toJson(arguments[0].toString())
+        arguments.findAll { it instanceof Closure }*.call()
+    }
+    def propertyMissing(String name) { name }
+}
+def configuration = new org.codehaus.groovy.control.CompilerConfiguration(scriptBaseClass: 'Pipeline')
+new GroovyShell(this.class.classLoader, configuration).evaluate(new File(args[0]).text)
+";
+
+#[test]
+fn the_pipelines_for_checking_in_parts_match_the_published_schemas() {
+    let Some(checker) = tool("LIFEBOAT_TEST_CHECK_JSONSCHEMA", "check-jsonschema") else { return };
+    let world = Sandbox::new();
+    let guide = include_str!("../../src/cli/guides/checks.md");
+    for (heading, schema) in
+        [("GitHub Actions", "vendor.github-workflows"), ("GitLab CI", "vendor.gitlab-ci")]
+    {
+        let (_, rest) = guide.split_once(&format!("### {heading}\n\n```yaml\n")).unwrap();
+        fs::write(world.path("pipeline.yml"), rest.split_once("```").unwrap().0).unwrap();
+        let mut check = Command::new(&checker);
+        check.args(["--builtin-schema", schema]).arg(world.path("pipeline.yml"));
+        succeed(check);
+    }
+}
+
 /// The shell steps of a pipeline, after the system's published schema has accepted it.
 fn steps(world: &Sandbox, system: &str, schema: &[&str], checker: &Path) -> Vec<String> {
     let printed = world.run(&["ci", "init", system]).stdout;
     let file = world.path(format!("{system}.yml"));
     fs::write(&file, &printed).unwrap();
     if system == "jenkins" {
-        // Groovy would read a backslash for itself.
-        assert!(!printed.contains('\\') && printed.matches('{').count() == printed.matches('}').count());
-        return printed.split("'''").skip(1).step_by(2).map(str::to_owned).collect();
+        let mut groovy = Command::new("groovy");
+        groovy.args(["-e", JENKINS_STEPS]).arg(&file);
+        return succeed(groovy).lines().map(|line| serde_json::from_str(line).unwrap()).collect();
     }
     let mut check = Command::new(checker);
     check.args(schema).arg(&file);
@@ -441,6 +479,9 @@ fn steps(world: &Sandbox, system: &str, schema: &[&str], checker: &Path) -> Vec<
 #[test]
 fn each_ci_system_accepts_its_pipeline_whose_steps_restore_and_end_as_the_drill_does() {
     let Some(checker) = tool("LIFEBOAT_TEST_CHECK_JSONSCHEMA", "check-jsonschema") else { return };
+    if !are_there(&["groovy"]) {
+        return;
+    }
     let world = Sandbox::new();
     let program = env!("CARGO_BIN_EXE_lifeboat");
     let variables = |command: &mut Command| {

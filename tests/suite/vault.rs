@@ -383,3 +383,16 @@ fn of_several_stores_each_is_audited_and_looked_back_at_by_itself() {
     ok(&["recover", "--as-of", &then, "--apply", "--replica", "vault"]);
     ok(&["check"]);
 }
+
+#[test]
+fn locks_are_renewed_on_schedule() {
+    let Some(weed) = weed() else { return };
+    let vault = Vault::new(weed, LOCK);
+    vault.fill();
+    let (url, job) = (vault.url.replace("20d", "90d"), "sources = 'source'\nschedule = 'daily 02:17'");
+    let text = format!("[repository.main]\nurl = '{url}'\n[job.home]\n{job}\n");
+    std::fs::write(vault.sandbox.path("lifeboat.toml"), text).unwrap();
+    assert_eq!(vault.run(&["lock", "audit", "--within", "40d"]).status, Some(5));
+    vault.ok(&["schedule", "run", "lock-main", "--config", "lifeboat.toml"]);
+    vault.ok(&["lock", "audit", "--within", "40d"]);
+}

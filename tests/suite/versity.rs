@@ -127,3 +127,12 @@ fn a_gateway_shows_the_retention_and_the_past_of_a_deleted_object() {
     let versions = client.finish(vault.versions("packs/")).unwrap();
     assert!(past::at(&versions, then).is_some(), "{versions:?}");
 }
+
+#[test]
+fn a_repository_lives_on_a_gateway() {
+    // The contract test reports a missing gateway.
+    let Some(program) = find() else { return };
+    let gateway = start(&program);
+    let url = format!("s3://tests/life?endpoint=http://127.0.0.1:{}&region=us-east-1", gateway.port);
+    crate::s3::live_through(url, OWNER);
+}
