@@ -32,7 +32,7 @@ pub const VARIABLES: &[(&str, &str)] = &[
         "CONFIGURATION_DIRECTORY",
         "Set by ConfigurationDirectory= of a systemd unit: the first directory searched for lifeboat.toml.",
     ),
-    ("CACHE_DIRECTORY", "Where a systemd unit with CacheDirectory= has the cache kept by default."),
+    ("CACHE_DIRECTORY", "Set by CacheDirectory= of a systemd unit: the default cache directory."),
     ("STATE_DIRECTORY", "Where a systemd unit with StateDirectory= has state kept by default."),
     ("XDG_CONFIG_HOME", "Where lifeboat/lifeboat.toml is looked for; ~/.config otherwise."),
     ("XDG_CACHE_HOME", "Where the cache is kept by default; ~/.cache otherwise."),

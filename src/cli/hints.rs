@@ -85,7 +85,7 @@ impl From<&OpenError> for Failure {
         let failure = Failure::of(error.kind(), error);
         match error {
             OpenError::Pin(PinError::Other { .. } | PinError::Damaged { .. }) => failure.hint(
-                "compare with what `lifeboat init` showed; if they agree, run `lifeboat key trust` with it",
+                "if the fingerprint matches the one `lifeboat init` showed, pass it to `lifeboat key trust`",
             ),
             OpenError::Config(ConfigError::Fingerprint { .. }) => {
                 failure.hint("compare with what `lifeboat init` showed, and correct the configuration")

@@ -49,8 +49,7 @@ impl Calendar {
             days => {
                 let number = |day| WEEK.iter().position(|known| *known == day).map(|at| at.to_string());
                 let numbers: Option<Vec<String>> = days.split(',').map(number).collect();
-                let numbers =
-                    numbers.ok_or_else(|| format!("`{days}` is neither daily, monthly nor days"))?;
+                let numbers = numbers.ok_or_else(|| format!("`{days}` is not daily, monthly or weekdays"))?;
                 let two_weeks = [WEEK, WEEK].concat();
                 let idle = two_weeks.split(|day| days.contains(*day)).map(<[_]>::len).max().unwrap_or(0);
                 (format!("{days} *-*-*"), format!("* * {}", numbers.join(",")), idle as u64 + 1)

@@ -1,6 +1,6 @@
 //! The actions of a rebuild, as pure data that can be shown, hashed and compared before anything is done.
 //!
-//! `system::rebuild` and `system::database` create them from captured state. The planner, a floor above, puts
+//! `system::rebuild` and `system::database` create them from captured state. The `plan` module then puts
 //! them in order, asks for consent and executes them. Two things may change after planning, and are
 //! determined when a run begins. One is the device node of a target disk: actions write `%{disk0}` for the
 //! disk, or `%{disk0:2}` for its second partition. The other is secrets, which actions only name.

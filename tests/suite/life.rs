@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::Duration;
 
+use lifeboat::base::secret::SecretText;
 use lifeboat::crypto::x25519::Identity;
 
 use crate::cold::fake::{Conditions, Fake};
@@ -591,7 +592,8 @@ fn repair_leaves_protected_snapshots_alone_and_a_copy_brings_back_what_it_gave_u
     let (repo, other) = (world.path("repo").display().to_string(), world.path("other").display().to_string());
     let status = |words: &[&str]| world.run(words).status;
     let identity = fs::read_to_string(world.path("identity")).unwrap();
-    let recipient = Identity::parse(identity.trim()).unwrap().to_recipient().to_string();
+    let recipient =
+        Identity::parse(&SecretText::new(identity.trim().to_owned())).unwrap().to_recipient().to_string();
     assert_eq!(status(&["init", "--repo", &other, "--like", &repo, "--recipient", &recipient]), Some(0));
     assert_eq!((status(&["copy", "--to", &other]), status(&["protect", &before[0]])), (Some(0), Some(0)));
     fs::remove_file(pack).unwrap();

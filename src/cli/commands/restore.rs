@@ -77,7 +77,7 @@ pub struct Args {
 
     /// Restore to the original location
     ///
-    /// A snapshot's name without a host, such as `latest`, then only means snapshots of this host. Two
+    /// With this option, a name without a host, such as `latest`, matches only this host's snapshots. Two
     /// machines with the same name count as one host: set `host` in the configuration of one of them.
     /// Directories above the restored ones are not changed, and links in them are followed.
     #[arg(long)]

@@ -71,7 +71,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let notifications = Notifications::open(context)?;
     if !health::picture(context, false)?.has_objectives && notifications.directory.channels.is_empty() {
         return Err(Failure::usage("there is nothing to watch")
-            .hint("set `rpo` in [objectives], and name a [channel.NAME]: see `lifeboat man monitoring`"));
+            .hint("set `rpo` in [objectives], and add a [channel.NAME]: see `lifeboat man monitoring`"));
     }
     if args.once {
         let document = look(args, context, &notifications)?;

@@ -93,7 +93,7 @@ impl ErrorKind {
             ErrorKind::Damage => "damage found in the repository",
             ErrorKind::Objective => "an objective was missed (RPO, RTO, drill overdue)",
             ErrorKind::Degraded => "degraded: done and safe, but a replica is down or behind",
-            ErrorKind::NoRepository => "there is no repository at the named place",
+            ErrorKind::NoRepository => "there is no repository at the given location",
             ErrorKind::Busy => "busy: the same job is running already",
             ErrorKind::Key => "wrong or missing key, or a key without the required role",
             ErrorKind::Waiting => "waiting for a person",

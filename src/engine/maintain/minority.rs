@@ -67,12 +67,12 @@ pub fn judge(
         let key = spare::original_of(key).unwrap_or(key);
         key.starts_with(SESSIONS_PREFIX)
             || epoch_store::is_spent(key, &visibility.epoch)
-            || spent.iter().any(|one| one.as_str() == key)
+            || spent.iter().any(|one| forget::name_of(&one.name) == key)
     };
     ruling.garbage.extend(keys.iter().filter(is_spent).cloned());
     // A `forget` that reached too few replicas has failed, and must not be completed here.
     for decision in visibility.decisions.all.iter().filter(|one| one.deed != DecisionKind::Forget) {
-        let name = format!("{}{}", forget::PREFIX, decision.name);
+        let name = forget::name_of(&decision.name);
         ruling.needed.extend(keys.iter().filter(|key| key.starts_with(&name) && !is_spent(key)).cloned());
     }
     if keys.iter().any(|key| pack_name(key).is_some() || segment_name(key).is_some()) {

@@ -121,7 +121,7 @@ pub struct Candidate {
     pub tags: Vec<String>,
     /// Total size of its files.
     pub bytes: u64,
-    /// A garbage collection may still find that the snapshot is void.
+    /// True if a garbage collection may still declare the snapshot invalid (void).
     pub is_undecided: bool,
     /// True if the backup had no missing sources and no read errors.
     pub is_whole: bool,

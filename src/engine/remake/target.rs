@@ -88,7 +88,7 @@ impl<'a> Target<'a> {
         (snapshot.segments, snapshot.last_segment) = (segments.names.len() as u32, segments.last);
         snapshot.tool = concat!("lifeboat ", env!("CARGO_PKG_VERSION")).into();
         let hash = session.commit(keyring, &snapshot)?;
-        // The snapshot is already committed, so failing to record it only causes a mention in `check`.
+        // The snapshot is already committed. If the chain cannot be updated, `check` merely reports it.
         if let Err(error) = chain.extend(snapshot.id, hash, snapshot.epoch, self.context.clock.now()) {
             let text = format!("cannot record this snapshot as the host's newest: {error}");
             self.context.monitor.event(Event::Detail(&text));

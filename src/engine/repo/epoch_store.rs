@@ -3,6 +3,10 @@
 //! Collectors compete only for a record's number, so creating its key is the protocol's only conditional
 //! write. After creating a record, a collector confirms that it is the newest. Old records are deleted, so a
 //! suspended collector could otherwise recreate one and mistake that for success.
+//!
+//! On replicas, a collector that dies can leave its record on a minority, where another may still win the same
+//! number. A reader therefore finishes the vote. If it cannot, the record is *undecided*: no record is built
+//! on it, and a backup prepares for either outcome.
 
 use std::collections::HashSet;
 use std::path::Path;
@@ -52,6 +56,11 @@ pub enum EpochError {
     RolledBack { known: u64, found: u64 },
     #[error("the epoch records change faster than they can be read; try again")]
     Restless,
+    #[error(
+        "the replicas within reach do not agree on {key}; try again when all are back, or after `lifeboat \
+         replica sync`"
+    )]
+    Undecided { key: String },
     #[error("cannot record the last epoch seen")]
     Local(#[from] SysError),
     #[error("the epoch record cannot be written")]
@@ -63,6 +72,7 @@ impl EpochError {
         match self {
             EpochError::Store(error) => error.kind(),
             EpochError::Damaged { .. } | EpochError::RolledBack { .. } => ErrorKind::Damage,
+            EpochError::Undecided { .. } => ErrorKind::NotNow,
             _ => ErrorKind::Failed,
         }
     }
@@ -82,6 +92,24 @@ pub struct Newest {
 
 /// The newest record that a maintainer signed.
 pub fn newest(client: &Client, keyring: &Keyring) -> Result<Newest, EpochError> {
+    newest_below(client, keyring, u64::MAX)
+}
+
+/// Like [`newest`], for callers that act on the record or write the next one: fails if it is undecided.
+pub fn decided(client: &Client, keyring: &Keyring) -> Result<Newest, EpochError> {
+    let newest = newest(client, keyring)?;
+    if is_undecided(client, &newest.epoch) {
+        return Err(EpochError::Undecided { key: record_key(newest.epoch.number) });
+    }
+    Ok(newest)
+}
+
+/// True if `epoch` was on too few replicas when it was read, so that another record may win its number.
+pub fn is_undecided(client: &Client, epoch: &Epoch) -> bool {
+    Key::new(record_key(epoch.number)).is_ok_and(|key| client.is_undecided(&key))
+}
+
+fn newest_below(client: &Client, keyring: &Keyring, limit: u64) -> Result<Newest, EpochError> {
     'anew: for _ in 0..ATTEMPTS_MAX {
         let listed = client.list(PREFIX).map_err(EpochError::Store)?;
         let mut numbers: Vec<u64> = listed.iter().filter_map(number_of).collect();
@@ -92,7 +120,7 @@ pub fn newest(client: &Client, keyring: &Keyring) -> Result<Newest, EpochError> 
             let free = (epoch.number + 1..=NUMBER_MAX).find(|number| !taken.contains(number));
             Newest { next: free.unwrap_or(NUMBER_MAX), epoch }
         };
-        for number in numbers.into_iter().rev() {
+        for number in numbers.into_iter().rev().filter(|number| *number < limit) {
             match read_record(client, keyring, number) {
                 Ok(Some(epoch)) => return Ok(found(epoch)),
                 // A record signed by a writer is ignored, and does not hide a valid one.
@@ -116,14 +144,22 @@ fn number_of(meta: &ObjectMeta) -> Option<u64> {
 pub fn newest_since(client: &Client, keyring: &Keyring, known: &Epoch) -> Result<Epoch, EpochError> {
     let listed = client.list(PREFIX).map_err(EpochError::Store)?;
     let highest = listed.iter().filter_map(number_of).max();
-    if highest.unwrap_or(0) == known.number {
+    if highest.unwrap_or(0) == known.number && !is_undecided(client, known) {
         return Ok(known.clone());
     }
     Ok(newest(client, keyring)?.epoch)
 }
 
 fn read_record(client: &Client, keyring: &Keyring, number: u64) -> Result<Option<Epoch>, EpochError> {
-    read(client, record_key(number), limits::RECORD_MAX_BYTES, |body| decode_record(keyring, number, body))
+    let decode = |body: &Bytes| Ok(decode_record(keyring, number, body)?.map(|epoch| (epoch, body.clone())));
+    let get = || read(client, record_key(number), limits::RECORD_MAX_BYTES, decode);
+    let mut found = get()?;
+    if let Some((_, body)) = found.as_ref().filter(|(epoch, _)| is_undecided(client, epoch)) {
+        let key = Key::new(record_key(number)).map_err(EpochError::Store)?;
+        client.ask_replicas(|set| set.finish_vote(&key, body));
+        found = get()?;
+    }
+    Ok(found.map(|(epoch, _)| epoch))
 }
 
 /// Decodes record `number`; `None` if it was not signed by a maintainer.
@@ -175,6 +211,27 @@ pub fn standing(client: &Client, keyring: &Keyring) -> Result<Standing, EpochErr
         }
         Ok(Standing { epoch: epoch.clone(), excluded })
     })
+}
+
+/// Like [`standing`], with the number that the backup's snapshot must bear.
+///
+/// If the newest record is undecided, the backup begins as if it had read the one before as well: it avoids
+/// that record's packs too, and bears its number. That is safe whichever record wins.
+pub fn standing_for_backup(client: &Client, keyring: &Keyring) -> Result<(Standing, u64), EpochError> {
+    let mut standing = standing(client, keyring)?;
+    let mut number = standing.epoch.number;
+    if is_undecided(client, &standing.epoch) {
+        let before = newest_below(client, keyring, number)?.epoch;
+        for list in [before.condemned, before.doomed].into_iter().flatten() {
+            match read_packs(client, &list) {
+                // A collector has deleted the list, so it has seen the vote decided.
+                Err(error) if error.is_not_found() => {}
+                packs => standing.excluded.extend(packs?),
+            }
+        }
+        number = before.number;
+    }
+    Ok((standing, number))
 }
 
 /// Calls `read` to load the newest record's lists. Starts over if a list was deleted meanwhile.

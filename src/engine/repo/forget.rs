@@ -179,7 +179,7 @@ impl Decisions {
 
     /// Obsolete decisions: those that were undone, or whose snapshots are no longer `stored`. An undo stays
     /// until the decisions that it cancels are gone.
-    pub fn spent(&self, stored: &HashSet<SnapshotId>) -> Vec<Key> {
+    pub fn spent(&self, stored: &HashSet<SnapshotId>) -> Vec<&Decision> {
         let there: HashSet<SnapshotId> = self.all.iter().map(|one| one.name).collect();
         let is_spent = |one: &&Decision| match one.deed {
             DecisionKind::Undo => !one.undoes.iter().any(|name| there.contains(name)),
@@ -187,7 +187,7 @@ impl Decisions {
                 !one.snapshots.iter().any(|id| stored.contains(id) && !self.undone.contains(&(one.name, *id)))
             }
         };
-        self.all.iter().filter(is_spent).filter_map(|one| key_of(&one.name).ok()).collect()
+        self.all.iter().filter(is_spent).collect()
     }
 }
 
@@ -211,13 +211,14 @@ pub fn decide(
     let host = keyring.host().to_owned();
     let decision = Decision { schema: SCHEMA.into(), name, host, time: now, deed, snapshots, until, undoes };
     let body = record::encode(keyring, SIGN_CONTEXT, &decision).map_err(DecisionError::Encode)?;
-    let key = key_of(&name).map_err(DecisionError::Store)?;
+    let key = Key::new(name_of(&name)).map_err(DecisionError::Store)?;
     spare::create(client, &key, Bytes::from(body)).map_err(DecisionError::Store)?;
     Ok(decision)
 }
 
-fn key_of(name: &SnapshotId) -> Result<Key, StoreError> {
-    Key::new(format!("{PREFIX}{name}"))
+/// The object name of the decision `name`.
+pub fn name_of(name: &SnapshotId) -> String {
+    format!("{PREFIX}{name}")
 }
 
 /// Reads a decision; `None` if it was not signed by a maintainer.
@@ -314,7 +315,7 @@ mod tests {
         for stored in [HashSet::from([id(1)]), HashSet::new()] {
             let spent = both.spent(&stored);
             assert_eq!(spent.len(), 1);
-            assert!(spent[0].as_str().ends_with(&id(101).to_string()));
+            assert_eq!(spent[0].name, id(101));
         }
         let again = decision(103, about(DecisionKind::Forget, &[1], None));
         assert!(Decisions::of(vec![again]).spent(&HashSet::from([id(1)])).is_empty());

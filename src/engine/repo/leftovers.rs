@@ -20,15 +20,16 @@ pub fn leftovers(repository: &Repository, listed: &[ObjectMeta]) -> Result<BTree
     left.retain(|name| *name != CONFIG_KEY && !names.contains(name));
     let has = |prefix: &str| left.iter().any(|name| name.starts_with(prefix));
     let newest = if has(epoch::PREFIX) { Some(epoch_store::newest(client, keyring)?.epoch) } else { None };
-    let mut spent = Vec::new();
+    let mut spent: Vec<String> = Vec::new();
     if has(forget::PREFIX) {
         let stored: HashSet<SnapshotId> =
             names.iter().filter_map(|name| snapshot::parse_key(name)).map(|(_, id)| id).collect();
-        spent = Decisions::read(client, keyring)?.spent(&stored);
+        let decisions = Decisions::read(client, keyring)?;
+        spent.extend(decisions.spent(&stored).iter().map(|one| forget::name_of(&one.name)));
     }
     left.retain(|name| {
         newest.as_ref().is_some_and(|newest| epoch_store::is_spent(name, newest))
-            || spent.iter().any(|key| key.as_str() == *name)
+            || spent.iter().any(|key| key == name)
             || slots::is_removed(name, &names)
             || rotate::is_outdated(name, repository.config().current())
     });

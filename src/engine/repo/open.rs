@@ -237,6 +237,10 @@ impl Repository {
 
     /// Fails if the repository was rolled back to before epoch `known`, which this machine has seen.
     pub fn check_seen(&self, known: u64, found: &Epoch) -> Result<(), EpochError> {
+        // An undecided record is out of sight whenever its replica is, which must not look like a rollback.
+        if found.number >= known && epoch_store::is_undecided(&self.client, found) {
+            return Ok(());
+        }
         match epoch_store::check_seen(&self.history_dir(), known, found) {
             // Only warn: without the local file everything works except rollback detection.
             Err(EpochError::Local(error)) => {
@@ -265,7 +269,7 @@ impl Repository {
             // A collector may have deleted the packs since the index was read. Retry until the epoch is
             // stable.
             let epoch = epoch_store::newest(&self.client, &self.keyring).map_err(SessionError::Epoch)?.epoch;
-            if before == Some(session.epoch()) && epoch.number == session.epoch() {
+            if before == Some(epoch.number) && epoch.number == session.standing().epoch.number {
                 return Ok((session, indexed, bad));
             }
             before = Some(epoch.number);

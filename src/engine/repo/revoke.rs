@@ -69,7 +69,7 @@ pub fn revoke(
 ) -> Result<usize, RevokeError> {
     let mut kept = 0;
     for _ in 0..ATTEMPTS_MAX {
-        let newest = epoch_store::newest(client, keyring)?;
+        let newest = epoch_store::decided(client, keyring)?;
         if keys.is_subset(&newest.epoch.revoked.iter().copied().collect()) {
             return Ok(kept);
         }
@@ -103,7 +103,7 @@ pub fn admit(
 ) -> Result<(), RevokeError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     for _ in 0..ATTEMPTS_MAX {
-        let newest = epoch_store::newest(client, keyring)?;
+        let newest = epoch_store::decided(client, keyring)?;
         // An unfinished prune waits for this decision, so the machine that prunes must be able to make it.
         let is_safe = repository.config().has_exclusive_create() || newest.epoch.host == machine;
         if !is_safe && newest.epoch.next_step() != Step::Condemn {

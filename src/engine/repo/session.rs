@@ -99,6 +99,7 @@ pub struct Session {
     host: String,
     key: Key,
     standing: Standing,
+    epoch: u64,
     chain: Mutex<SegmentChain>,
 }
 
@@ -138,14 +139,16 @@ impl Announced {
     /// Reads the newest epoch record.
     pub fn settle(self, client: &Client, keyring: &Keyring) -> Result<Session, SessionError> {
         let Self { id, host, key } = self;
-        match epoch_store::standing(client, keyring) {
-            Ok(standing) if standing.epoch.removed().any(|key| *key == keyring.signing_key().public()) => {
+        match epoch_store::standing_for_backup(client, keyring) {
+            Ok((standing, _))
+                if standing.epoch.removed().any(|key| *key == keyring.signing_key().public()) =>
+            {
                 let _ = client.delete(&key);
                 Err(SessionError::Revoked)
             }
-            Ok(standing) => {
+            Ok((standing, epoch)) => {
                 let chain = Mutex::default();
-                Ok(Session { client: client.clone(), id, host, key, standing, chain })
+                Ok(Session { client: client.clone(), id, host, key, standing, epoch, chain })
             }
             Err(error) => {
                 let _ = client.delete(&key);
@@ -182,9 +185,9 @@ impl Session {
         &self.key
     }
 
-    /// The number of the epoch record that the session uses.
+    /// The epoch number for the session's snapshot.
     pub fn epoch(&self) -> u64 {
-        self.standing.epoch.number
+        self.epoch
     }
 
     /// The epoch record that the session uses, and the packs that it must not rely on.
@@ -238,7 +241,7 @@ impl Session {
             || epoch_store::newest_since(&self.client, keyring, &self.standing.epoch),
         );
         let newest = newest?;
-        let (known, found) = (self.standing.epoch.number, newest.number);
+        let (known, found) = (self.epoch, newest.number);
         if found < known {
             return Err(EpochError::RolledBack { known, found }.into());
         }

@@ -183,6 +183,11 @@ impl Client {
         away.map(|one| one.name).collect()
     }
 
+    /// True if the replicas had not chosen a body for the contested `key` when it was last read.
+    pub fn is_undecided(&self, key: &Key) -> bool {
+        self.store.replicas().is_some_and(|replicas| replicas.set().is_undecided(key))
+    }
+
     /// Notes that a copy of `key` does not verify, so that another replica is asked next time.
     pub fn doubt(&self, key: &Key) {
         if let Some(replicas) = self.store.replicas() {

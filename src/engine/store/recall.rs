@@ -37,7 +37,7 @@ impl Client {
 
     /// Caches a verified `body`, if this client has a cache with enough room.
     pub fn remember(&self, key: &Key, body: &Bytes) {
-        let Some(Recall(known)) = &self.recall else { return };
+        let Some(Recall(known)) = self.recall.as_ref().filter(|_| !self.is_undecided(key)) else { return };
         let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
         if known.bytes + body.len() <= MAX_BYTES {
             known.bytes += body.len();

@@ -68,7 +68,7 @@ const JOB: &[Metric<JobHealth>] = &[
         goal.due.map(|due| due as f64)
     }),
     ("drill_recovery_seconds", "How long the recovery took in the last drill.", |job| job.recovery_seconds),
-    ("verification_objective_seconds", "The time within which every pack is to be read.", |job| {
+    ("verification_objective_seconds", "The maximum time allowed between reads of a pack.", |job| {
         job.objectives.verified_within.map(|limit| limit.as_secs_f64())
     }),
     ("lock_objective_seconds", "How long everything protected is to stay locked.", |job| {

@@ -116,7 +116,7 @@ fn client(
 
 fn sqlite(making: &ComponentContext<'_>, verify: &VerifyFile, query: &str) -> Result<CommandLine, PlanError> {
     let file = verify.database.as_deref().ok_or_else(|| {
-        making.fault("a verification of SQLite lacks the key `database`: the file below the root")
+        making.fault("a SQLite verification lacks the key `database` (the file's path under the root)")
     })?;
     let file = if verify.inside { file.to_owned() } else { below(making.root, file).display().to_string() };
     let words = ["sqlite3", "-readonly", "-batch", &file, query].map(str::to_owned).to_vec();

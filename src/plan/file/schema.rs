@@ -181,7 +181,7 @@ const COMPONENTS: &[Variant] = &[
 const FILES: &[Field] = &[
     field("paths", PATHS, "Paths of the snapshot to restore to their original places below the root."),
     field("from", PATH, "A directory whose contents are restored to `to`, instead of `paths`."),
-    field("to", PATH, "Where, below the root (default: the root itself)."),
+    field("to", PATH, "The destination under the root (default: the root itself)."),
     field("exclude", LEFT_OUT, "Files to leave out, by patterns as in a backup."),
     field(
         "overwrite",

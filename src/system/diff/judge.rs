@@ -117,7 +117,7 @@ const RULES: &[Rule] = &[
     ("network.firewall", None, Major, "The firewall lets through what it did when captured."),
     ("network.routes.protocol", None, Info, "The program that made the route."),
     ("network.routes", None, Minor, "Routes follow from configuration and leases."),
-    ("network.hosts", None, Minor, "Names of /etc/hosts are restored as captured."),
+    ("network.hosts", None, Minor, "Entries in /etc/hosts are restored as captured."),
     ("network.dns", None, Minor, "Name resolution is restored as captured."),
     ("network", None, Major, "The network is set up as captured."),
     // Containers.

@@ -97,7 +97,7 @@ pub fn compare(host: &mut Host, context: &Context, indexed: &IndexedRepository) 
         let names = names.trim().replace('\n', ", ");
         finding.why = format!("{OCCUPIED} {names}, which may have newer data; nothing there was changed");
         if known.iter().any(|(_, name)| *name == finding.what) {
-            finding.why.push_str(" (an earlier rescue has loaded a dump of this name from another snapshot)");
+            finding.why.push_str(" (an earlier rescue loaded a dump with this name from another snapshot)");
         }
     }
     Ok(())

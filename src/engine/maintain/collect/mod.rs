@@ -172,7 +172,7 @@ impl Run<'_> {
         }
         let repository = self.context.repository;
         let known = epoch_store::seen(&repository.history_dir());
-        let newest = epoch_store::newest(repository.client(), repository.keyring())?;
+        let newest = epoch_store::decided(repository.client(), repository.keyring())?;
         repository.check_seen(known, &newest.epoch)?;
         Ok(newest)
     }

@@ -14,6 +14,7 @@ use crate::maintain::collect::Context;
 use crate::maintain::collect::error::CollectError;
 use crate::pack::reader::pack_name;
 use crate::repo::epoch::Epoch;
+use crate::repo::forget::{self, Decision, Decisions};
 use crate::repo::record;
 use crate::repo::session::{SESSION_CONTEXT, SESSIONS_PREFIX, SessionRecord, parse_session_key};
 use crate::repo::snapshot::{self, Listed, object_key};
@@ -103,15 +104,23 @@ pub fn void_snapshots(
 /// Removes decisions about deleted snapshots.
 pub fn decisions(context: &Context<'_>) -> Result<(), CollectError> {
     let (client, keyring) = (context.repository.client(), context.repository.keyring());
-    let decisions = crate::repo::forget::Decisions::read(client, keyring)?;
+    let decisions = Decisions::read(client, keyring)?;
     if decisions.all.is_empty() {
         return Ok(());
     }
     let listed = client.list("snapshots/")?;
     let id = |meta: &ObjectMeta| snapshot::parse_key(meta.key.as_str()).map(|(_, id)| id);
     let stored: HashSet<SnapshotId> = listed.iter().filter_map(id).collect();
-    let spent = decisions.spent(&stored);
-    parallel::try_map(client.at_once(spent.len()), &spent, |key| spare::delete(client, key))?;
+    let mut spent = decisions.spent(&stored);
+    // A replica that missed the deletion of a decision would put it back in force if its undo were gone.
+    if let Some(held) = client.with_replicas(|set| set.list_everywhere(forget::PREFIX)) {
+        let held = held.as_ref().map(|keys| spare::doubled(keys.iter().map(Key::as_str)));
+        let is_gone =
+            |name: &SnapshotId| held.as_ref().is_some_and(|held| !held.contains(&*forget::name_of(name)));
+        spent.retain(|decision| decision.undoes.iter().all(is_gone));
+    }
+    let delete = |decision: &&Decision| spare::delete(client, &Key::new(forget::name_of(&decision.name))?);
+    parallel::try_map(client.at_once(spent.len()), &spent, delete)?;
     Ok(())
 }
 

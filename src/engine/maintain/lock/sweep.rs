@@ -95,7 +95,7 @@ fn of_one(versions: &[ObjectVersion], before: Timestamp, kept: &mut u64) -> Hidd
         *kept += versions.iter().skip(1).filter(|version| !version.is_marker).count() as u64;
         return hidden;
     }
-    // Starts with the oldest: if a version stays, so do the markers above it.
+    // Go from oldest to newest: once a version is kept, all newer delete markers must be kept too.
     let mut is_bare = true;
     for at in (0..versions.len()).rev() {
         let one = &versions[at];

@@ -118,7 +118,8 @@ impl Search<'_> {
         // Skip the hinted slot: it was already tried, and each wrong passphrase costs a second.
         slots.retain(|slot| wish.slot != Some(slot.name.as_str()));
         let host = host_for_key(&process::host_name());
-        // Slots with unparsable names go after all sufficient roles. The stable sort keeps names in order.
+        // Try slots with a sufficient role first (lowest role first), then unparsable names, then the rest.
+        // Within a role, this host's slots come first; the stable sort keeps ties in name order.
         slots.sort_by_key(|slot| {
             let parts = slot.parts.as_ref();
             let role = parts.map(|parts| parts.role);

@@ -32,6 +32,13 @@ impl Set {
         Ok(self.unite(self.list_some(prefix, self.quorum()).await?, self.quorum()))
     }
 
+    /// The keys that any replica holds, even if they are queued for deletion; `None` unless all answer.
+    pub async fn list_everywhere(&self, prefix: &str) -> Option<Vec<Key>> {
+        let answers = self.list_all(prefix, &vec![true; self.members.len()], self.required().count()).await;
+        let listings: Vec<_> = answers.into_iter().map(|answer| answer?.ok()).collect::<Option<_>>()?;
+        Some(listings.into_iter().flatten().map(|meta| meta.key).collect())
+    }
+
     /// The listings of the replicas that answer. If all fail, returns the first error.
     async fn list_some(&self, prefix: &str, enough: usize) -> Result<Vec<Option<Listing>>, StoreError> {
         check_prefix(prefix)?;

@@ -51,7 +51,7 @@ pub mod status;
 mod vote;
 mod write;
 
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 use std::path::Path;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -99,6 +99,8 @@ pub struct Set {
     /// Number of failed verifications per key.
     doubts: Mutex<HashMap<Key, usize>>,
     incomplete: AtomicBool,
+    /// Contested keys whose last read found a body, but none that is chosen.
+    undecided: Mutex<HashSet<Key>>,
     /// Snapshots on too few replicas, at the last count.
     thin_snapshots: AtomicU64,
     notes: Mutex<Vec<String>>,
@@ -137,6 +139,7 @@ impl ReplicatedStore {
             pieces,
             doubts: Mutex::default(),
             incomplete: AtomicBool::new(false),
+            undecided: Mutex::default(),
             thin_snapshots: AtomicU64::new(0),
             notes: Mutex::default(),
         })))

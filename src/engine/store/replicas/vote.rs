@@ -3,7 +3,8 @@
 //! A vote is the body that a required replica holds under a key. It is cast once and does not change, so what
 //! was chosen stays chosen: anybody who sees more votes later gets the same body.
 
-use std::sync::Arc;
+use std::collections::HashSet;
+use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -93,7 +94,27 @@ impl Set {
         }
     }
 
-    /// The chosen body of a contested key. If too few replicas answer, returns any copy, which may have lost.
+    fn undecided(&self) -> MutexGuard<'_, HashSet<Key>> {
+        self.undecided.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// True if the last read of `key` returned a body that may have lost the vote, or may still lose it.
+    pub fn is_undecided(&self, key: &Key) -> bool {
+        self.undecided().contains(key)
+    }
+
+    /// Proposes `body`, which some replica holds, to those that have not voted: its writer may have died
+    /// before it reached them. Failures are ignored; the next read shows whether a body is chosen.
+    pub async fn finish_vote(&self, key: &Key, body: &Bytes) {
+        for voter in self.required().filter(|voter| voter.admits()) {
+            // Read first, because some stores would overwrite a vote.
+            if matches!(read_vote(voter, key, BODY_MAX_BYTES).await, Ok(None)) {
+                drop(cast(voter, key, body, Some(IMPATIENT)).await);
+            }
+        }
+    }
+
+    /// The chosen body of a contested key. If there is none, returns any copy; see [`Set::is_undecided`].
     pub(super) async fn get_chosen(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
         let voters: Vec<&Arc<Member>> = self.required().collect();
         let mut votes: Vec<Option<Bytes>> = vec![None; voters.len()];
@@ -117,6 +138,7 @@ impl Set {
             }
             if let Some(body) = chosen(&votes) {
                 self.note_losers(key, &votes, body);
+                self.undecided().remove(key);
                 return Ok(body.clone());
             }
         }
@@ -124,6 +146,7 @@ impl Set {
             if votes.iter().flatten().count() + absent < votes.len() {
                 self.mark_incomplete();
             }
+            self.undecided().insert(key.clone());
             return Ok(body.clone());
         }
         for mirror in self.members.iter().filter(|member| !member.is_required()) {

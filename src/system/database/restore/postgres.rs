@@ -106,7 +106,8 @@ done
 printf '%s\n' "$said" >&2
 exit 1"#;
 
-/// Drops a database's subscriptions and disconnects. The leading quotes close a `\connect` string.
+/// Drops a database's subscriptions, then reconnects to `postgres`. The caller puts an unfinished
+/// `\connect "dbname='NAME` before this script; the leading `'"` closes its quotes.
 const UNSUBSCRIBE: &str = r#"'"
 SELECT format('ALTER SUBSCRIPTION %I DISABLE', subname),
   format('ALTER SUBSCRIPTION %I SET (slot_name = NONE)', subname), format('DROP SUBSCRIPTION %I', subname)

@@ -3,33 +3,93 @@
 
 use std::ops::Range;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::base::time::Clock as _;
 use crate::maintain::collect::tests::stage::{Staged, failure};
+use crate::maintain::collect::tests::world::World;
+use crate::repo::epoch_store;
+use crate::repo::forget::{self, DecisionKind, Decisions};
+use crate::repo::open::Repository;
+use crate::repo::session::SessionError;
+use crate::repo::snapshot;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::faulty::{Fault, FaultPlan, FaultyStore};
 use crate::store::key::Key;
 use crate::store::memory::MemoryStore;
 use crate::store::replicas::spec::{ReplicaSpec, SetOptions};
 use crate::store::replicas::{Opened, ReplicatedStore};
-use crate::store::{BlockingStore as _, ObjectMeta, Store, StoreFuture};
+use crate::store::{BlockingStore, ObjectMeta, Store, StoreFuture};
 
 /// A client of `stores`: the store itself if there is one, or else replicas of which number `away` fails.
 pub fn client_of(stores: &[MemoryStore], away: Option<usize>) -> Client {
+    client_with_rights(stores, away, true)
+}
+
+/// Like `client_of`; a backup host's policy may forbid it to write epoch records.
+pub fn client_with_rights(stores: &[MemoryStore], away: Option<usize>, writes_epochs: bool) -> Client {
     if let [only] = stores {
         return Client::new(Arc::new(only.clone())).unwrap();
     }
     let open = |(at, store): (usize, &MemoryStore)| {
-        let mut store: Arc<dyn Store> = Arc::new(store.clone());
-        if away == Some(at) {
-            store = Arc::new(FaultyStore::new(store, FaultPlan::new(0).from(0, Fault::Fail)));
-        }
+        let store: Arc<dyn Store> =
+            Arc::new(Replica { store: store.clone(), is_away: away == Some(at), writes_epochs });
         Opened { spec: ReplicaSpec::new(format!("r{at}"), format!("/nowhere/{at}")), store: Ok(store) }
     };
     let replicas = stores.iter().enumerate().map(open).collect();
     Client::new(Arc::new(ReplicatedStore::new(replicas, SetOptions::default(), None).unwrap())).unwrap()
+}
+
+#[derive(Clone, Debug)]
+struct Replica {
+    store: MemoryStore,
+    is_away: bool,
+    writes_epochs: bool,
+}
+
+impl Replica {
+    fn reach(&self) -> Result<&MemoryStore, StoreError> {
+        if self.is_away { Err(failure()) } else { Ok(&self.store) }
+    }
+}
+
+impl BlockingStore for Replica {
+    fn location_now(&self) -> String {
+        self.store.location_now()
+    }
+
+    fn create_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
+        if !self.writes_epochs && key.as_str().starts_with("epochs/") {
+            return Err(StoreError::ReadOnly { location: self.location_now(), key: key.to_string() });
+        }
+        self.reach()?.create_now(key, body)
+    }
+
+    fn put_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {
+        self.reach()?.put_now(key, body)
+    }
+
+    fn get_now(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
+        self.reach()?.get_now(key, max_bytes)
+    }
+
+    fn get_range_now(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
+        self.reach()?.get_range_now(key, range)
+    }
+
+    fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
+        self.reach()?.stat_now(key)
+    }
+
+    fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+        self.reach()?.list_now(prefix)
+    }
+
+    fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
+        self.reach()?.delete_now(key)
+    }
 }
 
 /// The replicas as one process sees them, until it dies. Every operation waits for its turn, and is complete
@@ -87,4 +147,53 @@ impl Store for StagedReplicas {
     fn replicas(&self) -> Option<&ReplicatedStore> {
         self.replicas.store().replicas()
     }
+}
+
+/// A machine that cannot reach the replica `away`.
+fn without(world: &World, away: usize) -> Repository {
+    world.repository(&format!("without-{away}"), client_of(&world.stores, Some(away)))
+}
+
+/// Leaves the first record of a collection, which condemns nothing, on the first replica alone.
+fn die_while_condemning(world: &World) {
+    let (all, first) = (world.client(), client_of(&world.stores[..1], None));
+    let newest = epoch_store::newest(&all, world.keyring()).unwrap();
+    let list = epoch_store::write_list(&all, newest.next, Vec::new()).unwrap();
+    let epoch = epoch_store::successor(&newest, "dead", world.clock.now()).condemn(list);
+    assert!(epoch_store::write(&first, world.keyring(), &epoch).unwrap());
+}
+
+#[test]
+fn a_backup_that_read_the_record_of_a_dead_collector_loses_nothing_to_the_record_that_wins() {
+    for writes_epochs in [true, false] {
+        let world = World::on(3);
+        let old = world.back_up(&world.plain(), &[1]).unwrap();
+        die_while_condemning(&world);
+        let host = world.repository("host", client_with_rights(&world.stores, None, writes_epochs));
+        let (session, indexed, _) = host.begin_session("host", world.clock.now()).unwrap();
+        world.forget(&world.plain(), old.id).unwrap();
+        world.collect(&without(&world, 0), Duration::ZERO).unwrap();
+        match world.finish(session, &indexed, &[1]) {
+            Ok(new) => assert!(world.is_whole(&new.id), "{writes_epochs}"),
+            Err(error) => assert!(matches!(error, SessionError::Overtaken), "{error}"),
+        }
+    }
+}
+
+#[test]
+fn a_snapshot_that_was_brought_back_stays_when_a_replica_returns_with_the_old_decision() {
+    let world = World::on(3);
+    let snapshot = world.back_up(&world.plain(), &[1]).unwrap();
+    world.forget(&world.plain(), snapshot.id).unwrap();
+    let client = client_of(&world.stores, Some(2));
+    let undo = Decisions::read(&client, world.keyring()).unwrap().undo(DecisionKind::Forget, &[snapshot.id]);
+    forget::decide(&client, world.keyring(), undo, world.clock.now()).unwrap();
+    for _ in 0..2 {
+        world.collect(&without(&world, 2), Duration::ZERO).unwrap();
+    }
+    for _ in 0..2 {
+        world.collect(&world.plain(), Duration::ZERO).unwrap();
+    }
+    assert_eq!(snapshot::list(&world.client(), world.keyring()).unwrap().len(), 1);
+    assert!(world.is_whole(&snapshot.id) && world.count("decisions/") == 0);
 }

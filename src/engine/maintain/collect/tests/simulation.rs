@@ -14,7 +14,7 @@ use std::time::Duration;
 
 use crate::base::time::Clock as _;
 use crate::maintain::collect::report::Ending;
-use crate::maintain::collect::tests::replicas::{StagedReplicas, client_of};
+use crate::maintain::collect::tests::replicas::{StagedReplicas, client_of, client_with_rights};
 use crate::maintain::collect::tests::stage::{Broken, Dice, Stage, Staged};
 use crate::maintain::collect::tests::world::{LEAVER, World};
 use crate::repo::epoch_store;
@@ -85,7 +85,10 @@ impl Run {
         };
         let store: Arc<dyn Store> = match stores.len() {
             1 => Arc::new(staged),
-            _ => Arc::new(StagedReplicas { staged, replicas: client_of(stores, away) }),
+            _ => Arc::new(StagedReplicas {
+                staged,
+                replicas: client_with_rights(stores, away, process >= BACKUPS),
+            }),
         };
         let client = Client::new(store).unwrap();
         self.world.repository_of(keyring, &process.to_string(), client)
