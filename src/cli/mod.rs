@@ -39,6 +39,7 @@ pub mod settings;
 pub mod system_report;
 pub mod system_state;
 pub mod values;
+mod versions;
 pub mod warm_up;
 
 use std::ffi::OsString;

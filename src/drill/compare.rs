@@ -254,7 +254,7 @@ impl Walk<'_> {
             }
             self.compared.entries += 1;
             if let Some(fault) = &entry.fault {
-                self.compared.incomplete.add(&path, format!("when it was backed up, {fault}"));
+                self.compared.incomplete.add(&path, format!("it is incomplete in the snapshot: {fault}"));
             }
             let found = there.binary_search_by(|other| other.name.cmp(&entry.name)).map(|at| &there[at]);
             let faults = match found {

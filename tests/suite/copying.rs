@@ -168,7 +168,7 @@ fn what_is_damaged_is_named_and_the_rest_is_copied() {
         let target = world.path("out");
         let _ = fs::remove_dir_all(&target);
         let restored = other.run(&["restore", "latest", "--target", target.to_str().unwrap()]);
-        assert!(restored.status == Some(3) && restored.stderr.contains("became zeros"), "{restored:?}");
+        assert!(restored.status == Some(3) && restored.stderr.contains("zeros replace"), "{restored:?}");
         let out = target.join(world.path("source").strip_prefix("/").unwrap());
         let (whole, got) =
             (fs::read(world.path("source/huge")).unwrap(), fs::read(out.join("huge")).unwrap());

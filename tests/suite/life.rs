@@ -224,7 +224,7 @@ fn a_job_is_forgotten_as_its_table_says() {
     assert_eq!(forgotten.status, Some(0), "{forgotten:?}");
     assert!(forgotten.stdout.contains("1 snapshot forgotten"), "{forgotten:?}");
     let nothing = run(&["forget", "home", "--keep-last", "0"]);
-    assert!(nothing.stdout.contains("nothing to forget"), "{nothing:?}");
+    assert!(nothing.status == Some(2) && nothing.stderr.contains("keeps nothing"), "{nothing:?}");
 }
 
 #[test]
@@ -630,4 +630,84 @@ fn nothing_is_forgotten_of_a_job_that_is_overdue_by_its_schedule() {
     assert_eq!(run(&["forget", "app"])["forgotten"], 2);
     back_up(&world, 1);
     assert!(world.run(&["forget", "--keep-last", "1"]).stderr.contains("grouped by host and sources"));
+}
+
+#[test]
+fn a_pack_of_the_wrong_length_or_without_an_index_costs_only_what_is_unreadable() {
+    for harm in ["extended", "cut", "flipped and unindexed"] {
+        let (world, before, pack) = with_a_pack_to_lose();
+        let mut bytes = fs::read(&pack).unwrap();
+        match harm {
+            "extended" => bytes.push(b'\n'),
+            "cut" => bytes.truncate(bytes.len() - 150_000),
+            _ => {
+                bytes[700_000] ^= 1;
+                world.objects("index").iter().for_each(|segment| fs::remove_file(segment).unwrap());
+                fs::remove_dir_all(world.path("cache")).unwrap();
+            }
+        }
+        fs::write(&pack, bytes).unwrap();
+        let restore = |id: &str, target: &str| {
+            world.run(&["restore", &format!("{id}:{}", world.path("source").display()), "--target", target])
+        };
+        let (run, is_whole) = (restore(&before[0], "before"), harm == "extended");
+        assert_eq!(run.status == Some(0), is_whole, "{harm}: {run:?}");
+        let run = world.run(&["repair"]);
+        assert_eq!(run.status, Some(if is_whole { 0 } else { 4 }), "{harm}: {run:?}");
+        world.run(&["repair", "--snapshots"]);
+        assert_eq!(ids(&world) == before, is_whole, "{harm}");
+        for words in ["prune --max-unused 0%", "check --read-data"] {
+            let run = world.run(&words.split(' ').collect::<Vec<_>>());
+            assert_eq!(run.status, Some(0), "{harm}: {words} {run:?}");
+        }
+        restore(&ids(&world)[0], "after");
+        let intact = |name: &str, wanted: Vec<u8>| {
+            let found = fs::read(world.path("after").join(name)).unwrap();
+            found.iter().zip(wanted).filter(|(found, wanted)| *found == wanted).count()
+        };
+        let bytes = intact("dir/old", noise(300_000, 1)) + intact("long", noise(600_000, 2));
+        assert!(bytes >= if is_whole { 900_000 } else { 400_000 }, "{harm}: {bytes}");
+    }
+}
+
+#[test]
+fn a_replaced_snapshot_returns_if_its_data_does() {
+    for command in ["prune", "repair"] {
+        let (world, before, pack) = with_a_pack_to_lose();
+        fs::rename(&pack, world.path("away")).unwrap();
+        let racing =
+            [(); 2].map(|()| world.command(&["repair", "--snapshots"]).stdout(Stdio::null()).spawn());
+        racing.into_iter().for_each(|child| drop(child.unwrap().wait()));
+        world.run(&["repair"]);
+        assert!(ids(&world).len() == 3 && ids(&world) != before);
+        fs::rename(world.path("away"), &pack).unwrap();
+        let run = world.run(&[command]);
+        assert!(run.status == Some(0) && run.stderr.contains("whose data is back"), "{run:?}");
+        assert_eq!((world.run(&["prune"]).status, ids(&world)), (Some(0), before.clone()));
+        assert_eq!(world.run(&["restore", &before[0], "--target", "out"]).status, Some(0));
+    }
+}
+
+#[test]
+fn a_lost_directory_never_passes_for_an_empty_one() {
+    let world = World::new();
+    let source = world.path("source");
+    for name in ["lost/a.conf", "kept/b.conf"] {
+        fs::create_dir_all(source.join(name).parent().unwrap()).unwrap();
+        fs::write(source.join(name), name).unwrap();
+    }
+    let first = world.json(&["backup", "source", "--json"])["snapshot"].as_str().unwrap().to_owned();
+    let trees = world.objects("packs").into_iter().find(|path| path.to_str().unwrap().contains("packs/0"));
+    fs::write(source.join("kept/c.conf"), "new").unwrap();
+    world.json(&["backup", "source", "--json"]);
+    assert_eq!(world.run(&["forget", &first]).status, Some(0));
+    fs::remove_file(trees.unwrap()).unwrap();
+    let run = world.run(&["repair", "--snapshots"]);
+    assert!(run.stdout.contains("source/lost: everything in it is lost"), "{run:?}");
+    let lost = format!("latest:{}/lost", source.display());
+    let restore = ["restore", "latest", "--include", "*.conf", "--target", "out"];
+    for (words, status) in [(&restore[..], 3), (&["ls", &lost], 4), (&["find", "a.conf"], 4)] {
+        let run = world.run(words);
+        assert!(run.status == Some(status) && run.stderr.contains("source/lost"), "{words:?} {run:?}");
+    }
 }

@@ -1005,3 +1005,19 @@ fn the_scheduled_sync_brings_a_replica_up_to_date() {
     world.expect(0, &["schedule", "run", "sync-main"]);
     assert_eq!(world.objects("c"), world.objects("a"));
 }
+
+#[test]
+fn the_one_intact_copy_of_a_pack_is_read_although_most_replicas_agree_on_another_length() {
+    let world = Replicated::new();
+    world.expect(0, &["backup", "sample"]);
+    for pack in world.objects("a").into_iter().filter(|object| object.starts_with("packs")) {
+        for name in ["a", "b"] {
+            let path = world.path(name).join(&pack);
+            fs::remove_file(&path).unwrap();
+            fs::write(path, &fs::read(world.path("c").join(&pack)).unwrap()[..300]).unwrap();
+        }
+    }
+    let run = world.run(&["repair", "--snapshots"]);
+    assert!(!run.stdout.contains("is replaced") && run.status != Some(4), "{run:?}");
+    world.assert_restores("out");
+}

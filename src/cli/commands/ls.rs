@@ -59,7 +59,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let unreadable = result?;
     flushed.map_err(|error| Failure::output(&error))?;
     opened.finish_past(&unreadable);
-    if is_empty {
+    if is_empty && unreadable.count == 0 {
         context.output.note(&format!("{path} is empty"));
     }
     Ok(Outcome::Done)

@@ -9,8 +9,9 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
 use crate::cli::settings::model::JobSettings;
 use crate::cli::values::{parse_duration, parse_percent, parse_size};
-use crate::cli::{opening, replicas};
+use crate::cli::{opening, replicas, versions};
 use crate::health::record::{Figures, Replica};
+use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::{CollectReport, Ending};
 use crate::maintain::collect::{self, CollectOptions, collect};
@@ -148,8 +149,15 @@ fn collect_in(
         max_time: args.max_time,
         repack: args.repack(),
         takes_over: args.take_over,
+        spares_replaced: true,
     };
-    let report = collect(collecting, options)?;
+    let report = match collect(collecting, options) {
+        Err(CollectError::Replaced) => {
+            versions::settle(context, repository, false)?;
+            collect(collecting, CollectOptions { spares_replaced: false, ..options })?
+        }
+        report => report?,
+    };
     progress.finish();
     figures.repository_bytes = Some(report.bytes_kept);
     figures.unused_bytes = Some(report.bytes_unused);

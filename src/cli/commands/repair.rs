@@ -7,7 +7,7 @@ use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
-use crate::cli::{opening, replicas};
+use crate::cli::{opening, replicas, versions};
 use crate::maintain::repair::{RepairReport, repair_index};
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
@@ -15,9 +15,9 @@ use crate::text::{escape, format};
 /// Repair what is damaged or missing, as far as the rest of the repository has it
 ///
 /// Writes the config, key slots, and the records of `forget` and `prune` again from their spare copies. Reads
-/// and verifies the packs that are missing from the index, and adds them again. `lifeboat check` says whether
-/// that is necessary. A restorer's key is required. Snapshots are only changed with --snapshots. To find and
-/// repair every damaged copy on replicas, use `lifeboat replica sync --deep`.
+/// and verifies the packs that are missing from the index, and adds them again. Copies what is intact out
+/// of packs that were cut off. `lifeboat check` says whether that is necessary. A restorer's key is required.
+/// To find and repair every damaged copy on replicas, use `lifeboat replica sync --deep`.
 ///
 /// If the config itself is lost, name the key from `lifeboat key export` with --identity. The exit status is
 /// 4 if something is lost or cannot be repaired.
@@ -38,7 +38,8 @@ pub struct Args {
     /// A last resort, so that `lifeboat prune` works again. Lost parts of files become zeros, and lost
     /// directories become empty; a restore still names them. Run `lifeboat check --read-data` first to find
     /// all damage, and then a backup, which stores again what the sources still have. The damaged snapshots
-    /// are forgotten, not deleted. Protected snapshots are left alone.
+    /// are forgotten, not deleted: if their data is back by then, `repair` and `prune` reinstate them.
+    /// Protected snapshots are left alone.
     #[arg(long)]
     pub snapshots: bool,
 }
@@ -63,6 +64,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         context.output.document(&document)?;
     }
     searched?;
+    versions::settle(context, &repository, args.dry_run)?;
     // A lost pack does not matter if no snapshot turns out to need it.
     let has_lost_data = if args.snapshots { !damaged.is_empty() } else { !report.packs_lost.is_empty() };
     Ok(if has_lost_data || !report.objects_lost.is_empty() {
@@ -97,7 +99,7 @@ fn show(context: &Context, args: &Args, report: &RepairReport) -> CommandResult 
         ));
     }
     for (name, why) in &report.packs_unusable {
-        context.output.warn(&format!("pack {name} is left alone: {why}"));
+        context.output.warn(&format!("pack {name} cannot be added to the index: {why}"));
     }
     if !context.output.quiet {
         let would = if args.dry_run { "would be done: " } else { "" };
@@ -105,6 +107,10 @@ fn show(context: &Context, args: &Args, report: &RepairReport) -> CommandResult 
         let deleted = report.leftovers_deleted.iter();
         let deleted = deleted.map(|name| format!("{would}leftover spare copy of {name} deleted\n"));
         context.output.text(&escape::lines(&mended.chain(deleted).collect::<String>()))?;
+        if report.chunks_rescued > 0 {
+            let chunks = format::counted(report.chunks_rescued, "intact chunk", "intact chunks");
+            context.output.text(&format!("{would}{chunks} copied out of damaged packs\n"))?;
+        }
         context.output.text(&format!(
             "{would}{} put back into the index, {} replaced\n",
             format::counted(report.packs_indexed, "pack", "packs"),

@@ -106,7 +106,7 @@ pub fn write_file(
 /// Warns if `entry` was not backed up completely.
 pub fn warn_of_fault(reading: &Reading<'_>, path: &[u8], entry: &Entry) {
     if let Some(fault) = &entry.fault {
-        let text = format!("{}: it was not backed up completely: {fault}", show(path));
+        let text = format!("{}: it is incomplete in the snapshot: {fault}", show(path));
         reading.monitor.event(Event::Warning(&text));
     }
 }

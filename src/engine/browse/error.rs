@@ -39,6 +39,9 @@ pub enum BrowseError {
         /// The total length of the chunks; any excess is reported as `expected + 1`.
         actual: u64,
     },
+    /// The snapshot was made from one in which this directory could not be read.
+    #[error("everything in {path} was lost")]
+    Lost { path: String },
     #[error("{path} is nested too deeply")]
     TooDeep { path: String },
     #[error("{pattern:?} is not a valid pattern")]
@@ -84,7 +87,9 @@ impl BrowseError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             BrowseError::Read { source, .. } => source.kind(),
-            BrowseError::Length { .. } | BrowseError::TooDeep { .. } => ErrorKind::Damage,
+            BrowseError::Length { .. } | BrowseError::Lost { .. } | BrowseError::TooDeep { .. } => {
+                ErrorKind::Damage
+            }
             BrowseError::NotFound { .. }
             | BrowseError::NotFile { .. }
             | BrowseError::NotDirectory { .. }

@@ -185,6 +185,7 @@ impl Visitor for Search<'_> {
         if entry.kind != EntryKind::Dir {
             return Ok(Step::Over);
         }
+        self.report.unreadable.add_if_lost(Some(&self.snapshot), path, entry);
         if self.barren.contains(&entry.chunks.key(if self.path_depends { path } else { b"" })) {
             return Ok(Step::Over);
         }

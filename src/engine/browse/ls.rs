@@ -22,7 +22,10 @@ pub fn list(
     let mut unreadable = Unreadable::default();
     let directory = match look_up(reading, &root, path)? {
         None => root,
-        Some(entry) if entry.kind == EntryKind::Dir => entry.chunks,
+        Some(entry) if entry.kind == EntryKind::Dir => {
+            unreadable.add_if_lost(None, &bytes, &entry);
+            entry.chunks
+        }
         Some(entry) => {
             see(Row::new(None, &bytes, &entry))?;
             return Ok(unreadable);

@@ -127,7 +127,7 @@ fn what_was_not_backed_up_whole_is_named_and_no_success() {
     let repository = fixture.open();
     let heard = Heard(Mutex::default());
     let reading = Reading { monitor: &heard, ..reading(&fixture, &repository) };
-    let of_log = "srv/log: it was not backed up completely: it changed";
+    let of_log = "srv/log: it is incomplete in the snapshot: it changed";
     assert!(cat(&reading, &snapshot, &path("srv/log"), &mut Vec::new()).unwrap().fault.is_some());
     for at in ["srv/log", "srv"] {
         let report = dump(&reading, &snapshot, &path(at), &mut Vec::new()).unwrap();

@@ -49,7 +49,11 @@ pub struct Tolerant<'a, F> {
 
 impl<F: FnMut(&[u8], &mut Entry) -> Result<Step, BrowseError>> Visitor for Tolerant<'_, F> {
     fn entry(&mut self, path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError> {
-        (self.see)(path, entry)
+        let step = (self.see)(path, entry)?;
+        if step == Step::Into {
+            self.unreadable.add_if_lost(None, path, entry);
+        }
+        Ok(step)
     }
 
     fn unreadable(&mut self, error: BrowseError) -> Result<(), BrowseError> {
@@ -74,6 +78,13 @@ impl Unreadable {
         self.count += other.count;
         self.reasons.extend(other.reasons);
         self.reasons.truncate(Self::REASONS_MAX);
+    }
+
+    /// Records `entry` if it is a directory that only looks empty, because its contents were lost.
+    pub fn add_if_lost(&mut self, snapshot: Option<&str>, path: &[u8], entry: &Entry) {
+        if entry.is_lost_directory() {
+            self.add(snapshot, &BrowseError::Lost { path: show(path) });
+        }
     }
 
     /// Records an unreadable directory. Pass the `snapshot` id when walking several snapshots.

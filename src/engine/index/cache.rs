@@ -292,6 +292,19 @@ impl Index {
         self.state_mut().misfits.extend(rows);
     }
 
+    /// Uses the ignored packs `names` again, but only as a last resort.
+    pub fn readmit(&self, names: &HashSet<PackName>) {
+        let mut state = self.state_mut();
+        state.excluded.retain(|name| !names.contains(name));
+        state.misfits.retain(|row| !names.contains(&row.name));
+        state.doubted.extend(names);
+    }
+
+    /// True if `pack` is known to be damaged, or no segment describes it.
+    pub fn is_suspect(&self, pack: &PackName) -> bool {
+        !self.state().is_good(pack)
+    }
+
     /// Treats the packs `names` as damaged from now on.
     pub fn doubt(&self, names: impl IntoIterator<Item = PackName>) {
         self.state_mut().doubted.extend(names);

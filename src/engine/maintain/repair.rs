@@ -1,12 +1,12 @@
 //! Repairs what can be restored from intact data: small objects from their spare copies, and the index from
-//! the packs' own directories.
+//! the packs' own directories. Intact chunks of packs that cannot be indexed as they are move to new packs.
 //!
 //! The writer of a segment vouches for its contents, so each pack is read completely and every chunk
 //! compared with its id before the pack is added. That needs a restorer's key.
 
 use std::collections::{BTreeSet, HashSet};
 
-use crate::base::error_kind::chain;
+use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
 use crate::base::monitor::{Event, Interrupt, Monitor};
@@ -14,6 +14,7 @@ use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::index::rows::{Location, PackRow};
 use crate::index::segment::{SegmentRows, segment_key};
+use crate::maintain::collect::copier;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::segments::{self, Sound};
 use crate::pack::directory::Directory;
@@ -23,7 +24,7 @@ use crate::repo::copies::compare_spare;
 use crate::repo::damage::BadPack;
 use crate::repo::forget::{DecisionKind, Decisions, decide};
 use crate::repo::leftovers::leftovers;
-use crate::repo::open::{Repository, Survey, gone_packs};
+use crate::repo::open::{OpenError, Repository, Survey, gone_packs};
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 use crate::repo::spare::{self, Pair};
 use crate::repo::{epoch_store, forget, init};
@@ -45,6 +46,8 @@ pub struct RepairReport {
     pub segments_replaced: u64,
     /// Packs that were re-indexed because no readable segment described them.
     pub packs_indexed: u64,
+    /// Intact chunks that were copied out of packs of the wrong length, or of damaged unindexed ones.
+    pub chunks_rescued: u64,
     /// Packs that are damaged or incomplete, with the reason; they are left alone.
     pub packs_unusable: Vec<(PackName, String)>,
     /// Packs that are missing or damaged, and have contents that no other pack has.
@@ -160,18 +163,64 @@ pub fn repair_index(
         }
         monitor.event(Event::Advance { files: 1, bytes: len });
     }
-    report.packs_lost = lost_packs(repository)?;
-    if is_dry_run {
-        return Ok(report);
-    }
-    if !rows.packs.is_empty() {
+    if !rows.packs.is_empty() && !is_dry_run {
         segments::write(repository, &mut rows, publisher, damaged.clone())?;
     }
+    let mut lost =
+        rescue_chunks(repository, &standing.excluded, &mut report, (monitor, interrupt), is_dry_run)?;
+    // A dry run has not copied the chunks of a pack of the wrong length, but has read them.
+    let is_rescued =
+        |name: &PackName| is_dry_run && stored.contains_key(name) && !indexed.index().is_suspect(name);
+    lost.extend(lost_packs(repository)?.into_iter().filter(|name| !is_rescued(name)));
+    report.packs_lost = lost.into_iter().collect();
     // Delete the damaged segments last, once their packs have been re-indexed.
-    for name in damaged {
-        repository.client().delete(&Key::new(segment_key(&name))?)?;
+    for name in damaged.iter().filter(|_| !is_dry_run) {
+        repository.client().delete(&Key::new(segment_key(name))?)?;
     }
     Ok(report)
+}
+
+/// Copies the intact chunks of packs that backups and `prune` cannot use: those of the wrong length, and the
+/// unusable ones in `report`. Returns the packs with a chunk that cannot be read anywhere.
+fn rescue_chunks(
+    repository: &Repository,
+    excluded: &HashSet<PackName>,
+    report: &mut RepairReport,
+    (monitor, interrupt): (&dyn Monitor, &Interrupt),
+    is_dry_run: bool,
+) -> Result<BTreeSet<PackName>, CollectError> {
+    let survey = repository.clone().survey_all()?;
+    let (indexed, index) = (&survey.indexed, survey.indexed.index());
+    let mut broken: HashSet<PackName> = gone_packs(&index.packs(), &survey.stored).into_iter().collect();
+    broken.extend(report.packs_unusable.iter().map(|(name, _)| *name));
+    broken.retain(|name| survey.stored.contains_key(name) && !excluded.contains(name));
+    let (mut moved, mut lost, mut seen) = (Vec::new(), BTreeSet::new(), HashSet::new());
+    if broken.is_empty() {
+        return Ok(lost);
+    }
+    indexed.search().map_err(CollectError::Repack)?;
+    index.for_each(|id, place| moved.extend(broken.contains(&place.pack).then_some((*id, *place))));
+    moved.sort_unstable_by_key(|(_, place)| (place.kind, place.pack, place.block_offset, place.offset));
+    let mut intact = Vec::new();
+    for (id, place) in moved {
+        if interrupt.is_set() {
+            return Err(CollectError::Interrupted);
+        }
+        let places = index.places(&id).map_err(OpenError::Index)?;
+        if places.iter().any(|other| !index.is_suspect(&other.pack)) || !seen.insert(id) {
+            continue;
+        }
+        match indexed.read_chunk(place.kind, &id) {
+            Ok(_) => intact.push((id, place)),
+            Err(error) if error.kind() == ErrorKind::Damage => drop(lost.insert(place.pack)),
+            Err(error) => return Err(CollectError::Repack(error)),
+        }
+    }
+    report.chunks_rescued = intact.len() as u64;
+    if !is_dry_run && !intact.is_empty() {
+        copier::copy(&survey, &intact, monitor, interrupt, &|| false)?;
+    }
+    Ok(lost)
 }
 
 /// Missing or damaged packs whose contents exist in no other pack, excluding accepted losses. A pack is

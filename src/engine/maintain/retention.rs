@@ -244,6 +244,13 @@ impl<'a> Evaluation<'a> {
                 continue;
             };
             self.reasons[kept].push(format!("newest of its {}", period.as_str()));
+            // An incomplete snapshot may lack the very files that this period is kept for.
+            let whole = one_period.iter().copied().filter(|at| self.snapshots[*at].is_whole);
+            if let Some(at) =
+                whole.min_by_key(|at| self.places[*at].rank).filter(|_| !self.snapshots[kept].is_whole)
+            {
+                self.reasons[at].push(format!("newest complete one of its {}", period.as_str()));
+            }
             for at in one_period.iter().filter(|at| **at != kept) {
                 self.stands_for[*at].get_or_insert((period, kept));
             }
@@ -560,6 +567,13 @@ mod tests {
         let policy = Policy { last: Some(20), max_forget_percent: None, ..policy(&[]) };
         let kept = kept(&policy, &snapshots, now);
         assert!((0..16).all(|old| kept.contains(&old)), "{kept:?}");
+    }
+
+    #[test]
+    fn a_period_whose_newest_snapshot_is_incomplete_keeps_a_complete_one_too() {
+        let mut snapshots = every(DAY / 3, 6);
+        snapshots[2].is_whole = false;
+        assert_eq!(kept(&policy(&[(Period::Day, "5")]), &snapshots, BEGIN + 2 * DAY), [1, 2, 5]);
     }
 
     #[test]

@@ -86,7 +86,7 @@ impl Contents {
         if self.entry.holes.len() > limits::HOLES_MAX {
             return Err(Unusable("too many parts of it are lost".into()));
         }
-        let new = format!("{} of it are lost and became zeros", format::size(bytes));
+        let new = format!("zeros replace {} of lost data", format::size(bytes));
         self.entry.fault = Some(match self.entry.fault {
             Some(old) => format!("{old}; {new}"),
             None => new,

@@ -14,7 +14,7 @@ use crate::remake::source::Mark;
 use crate::repo::attachment;
 use crate::repo::lookup::show;
 use crate::repo::read::{IndexedRepository, ReadError};
-use crate::repo::tree::{ChunkList, Entry, LeftOut, TreeError, encode_entry};
+use crate::repo::tree::{ChunkList, Entry, LOST_DIRECTORY, LeftOut, TreeError, encode_entry};
 
 /// Maximum losses listed by name; the rest are only counted.
 const NAMED_MAX: usize = 1000;
@@ -137,10 +137,10 @@ impl<'b, 's> Rebuild<'b, 's> {
                 }
             }
             Mark::EndFile(unlisted) => self.end_file(unlisted)?,
-            Mark::Unreadable(mut entry, why) => {
+            Mark::Unreadable(mut entry) => {
                 entry.chunks = self.store(LeftOut::everything(), Vec::new())?;
-                entry.fault = Some(format!("everything in it is lost: {why}"));
-                self.lose(&entry.name, why);
+                entry.fault = Some(LOST_DIRECTORY.into());
+                self.lose(&entry.name, LOST_DIRECTORY.into());
                 self.add(&entry)?;
             }
             Mark::Leave => {

@@ -20,14 +20,16 @@ use crate::remake::rebuild::{Loss, Losses};
 use crate::remake::source::{Reuse, Walk, readable_len};
 use crate::remake::target::Target;
 use crate::repo::author::is_known;
+use crate::repo::forget::{DecisionKind, Decisions, decide};
 use crate::repo::lookup::show;
 use crate::repo::snapshot::{RootChunks, Snapshot};
-use crate::repo::tree::{ChunkList, EntryKind};
+use crate::repo::tree::{ChunkList, EntryKind, LOST_DIRECTORY};
+use crate::repo::visible::{Return, Visibility};
 
 pub struct Salvager<'a> {
     reading: &'a Reading<'a>,
     context: &'a Context<'a>,
-    /// All visible snapshots.
+    /// All visible snapshots; for [`Salvager::better_version`], forgotten ones too.
     snapshots: &'a [Snapshot],
     target: Target<'a>,
     /// Keys of the trees that have nothing lost below them. Snapshots share most of their trees.
@@ -69,7 +71,7 @@ impl<'a> Salvager<'a> {
             steps.push(Step::Finish { key: tree.key(b""), losses_before: losses.count });
             let entries = match self.reading.tree(&path, &tree) {
                 Err(error) if is_loss(&error) && !path.is_empty() => {
-                    losses.add(Loss { path: show(&path), why: "everything in it is lost".into() });
+                    losses.add(Loss { path: show(&path), why: LOST_DIRECTORY.into() });
                     continue;
                 }
                 entries => entries?,
@@ -131,6 +133,54 @@ impl<'a> Salvager<'a> {
         let Some(new) = made.map(|new| new.id).or(earlier) else { return Ok(None) };
         target.forget(vec![old.id])?;
         Ok(Some((new, lost)))
+    }
+
+    /// The snapshot that makes the incomplete `worse` unnecessary: a version with fewer faults that can be
+    /// read again, or an identical one that a concurrent run has stored.
+    pub fn better_version(
+        &mut self,
+        worse: &Snapshot,
+        visibility: &Visibility,
+    ) -> Result<Option<&'a Snapshot>, RemakeError> {
+        if visibility.decisions.protected(self.context.clock.now()).contains_key(&worse.id) {
+            return Ok(None);
+        }
+        let repository = self.reading.repository.repository().id();
+        let is_twin = |one: &Snapshot| {
+            let is_same =
+                (one.origin, one.replaces, &one.root) == (worse.origin, worse.replaces, &worse.root);
+            is_same && one.id < worse.id && visibility.shows(one) && visibility.is_decided(one)
+        };
+        let mut versions: Vec<&Snapshot> =
+            self.snapshots.iter().filter(|one| one.tags == worse.tags).collect();
+        versions.retain(|one| worse.has_lost_more_than(one, repository) || is_twin(one));
+        versions.sort_by_key(|one| (one.faults, one.id));
+        for version in versions {
+            match self.losses(version) {
+                Ok(lost) if lost.count == 0 => return Ok(Some(version)),
+                // A maintainer's key cannot verify contents in a damaged pack.
+                Err(error) if !matches!(error.kind(), ErrorKind::Damage | ErrorKind::Key) => {
+                    return Err(error);
+                }
+                _ => {}
+            }
+        }
+        Ok(None)
+    }
+
+    /// Brings `better` back if it is forgotten, then forgets `worse`. Returns false, and keeps `worse`, if a
+    /// running collection may still delete `better`.
+    pub fn prefer(&self, better: &Snapshot, worse: &Snapshot) -> Result<bool, RemakeError> {
+        let repository = self.reading.repository.repository();
+        let (client, keyring) = (repository.client(), repository.keyring());
+        let undo = Decisions::read(client, keyring)?.undo(DecisionKind::Forget, &[better.id]);
+        if !undo.undoes.is_empty() {
+            decide(client, keyring, undo, self.context.clock.now())?;
+        }
+        if Visibility::read(client, keyring)?.judge_return(better) != Return::Back {
+            return Ok(false);
+        }
+        self.target.forget(vec![worse.id]).map(|()| true)
     }
 }
 

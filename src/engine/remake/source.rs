@@ -28,8 +28,8 @@ pub enum Mark {
     Known(ChunkId, u32),
     /// The current file ends. Holds the reason if its chunks could not be listed.
     EndFile(Option<String>),
-    /// An unreadable directory, with the reason.
-    Unreadable(Entry, String),
+    /// An unreadable directory.
+    Unreadable(Entry),
     /// The current directory ends.
     Leave,
 }
@@ -117,7 +117,7 @@ impl Walk<'_> {
                         feeder.mark(Mark::Enter(Some(entry), left_out));
                     }
                     Err(error) if error.is_partial() => {
-                        feeder.mark(Mark::Unreadable(entry, error.to_string()));
+                        feeder.mark(Mark::Unreadable(entry));
                     }
                     Err(error) => return Err(error),
                 }
@@ -189,7 +189,7 @@ impl Walk<'_> {
 /// The length of a chunk of contents; `None` if it is lost.
 pub fn readable_len(repository: &IndexedRepository, id: &ChunkId) -> Result<Option<u32>, ReadError> {
     let len = repository.locate(ChunkKind::Data, id).and_then(|place| {
-        if repository.damage().packs.contains_key(&place.pack) {
+        if repository.index().is_suspect(&place.pack) {
             repository.read_chunk(ChunkKind::Data, id)?;
         }
         Ok(place.len)

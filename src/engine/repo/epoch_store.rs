@@ -4,9 +4,9 @@
 //! write. After creating a record, a collector confirms that it is the newest. Old records are deleted, so a
 //! suspended collector could otherwise recreate one and mistake that for success.
 //!
-//! On replicas, a collector that dies can leave its record on a minority, where another may still win the same
-//! number. A reader therefore finishes the vote. If it cannot, the record is *undecided*: no record is built
-//! on it, and a backup prepares for either outcome.
+//! On replicas, a collector that dies can leave its record on a minority, where another may still win the
+//! same number. A reader therefore finishes the vote. If it cannot, the record is *undecided*: no record is
+//! built on it, and a backup prepares for either outcome.
 
 use std::collections::HashSet;
 use std::path::Path;

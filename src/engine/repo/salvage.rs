@@ -4,13 +4,18 @@
 //! small files from decompressing. The data before the damage still decompresses, and each chunk in it is
 //! verified against its id as usual.
 
+use std::ops::Range;
 use std::sync::PoisonError;
 
 use bytes::Bytes;
 
+use crate::base::ids::PackName;
 use crate::compress::Decompressor;
 use crate::index::rows::Location;
+use crate::pack::reader::pack_key;
 use crate::repo::read::IndexedRepository;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
 
 impl IndexedRepository {
     /// The block at `location`, if it is the most recently salvaged block.
@@ -30,12 +35,27 @@ impl IndexedRepository {
         let reader = self.pack_reader(&location.pack, location.kind, location.pack_len).ok()?;
         let start = u64::from(location.block_offset);
         let frame = start..start + u64::from(location.frame_len);
-        let mut fetch = |range| self.fetch(&location.pack, range);
+        let mut fetch = |range| self.fetch_padded(&location.pack, range);
         let mut decompressor = Decompressor::new().ok()?;
         let block = reader.read_damaged_block(frame, location.raw_len, &mut decompressor, &mut fetch).ok()?;
         let block = Bytes::from(block);
         let key = (location.pack, location.block_offset);
         *self.salvaged.lock().unwrap_or_else(PoisonError::into_inner) = Some((key, block.clone()));
         Some(block)
+    }
+
+    /// Fetches `range` of a pack, with zeros for what lies beyond the end of a pack that was cut off.
+    fn fetch_padded(&self, pack: &PackName, range: Range<u64>) -> Result<Bytes, StoreError> {
+        let error = match self.fetch(pack, range.clone()) {
+            Err(error @ StoreError::ShortRead { .. }) => error,
+            fetched => return fetched,
+        };
+        let size = self.repository().client().stat(&Key::new(pack_key(pack))?)?.size;
+        if !(range.start + 1..range.end).contains(&size) {
+            return Err(error);
+        }
+        let mut bytes = self.fetch(pack, range.start..size)?.to_vec();
+        bytes.resize((range.end - range.start) as usize, 0);
+        Ok(bytes.into())
     }
 }

@@ -1,5 +1,5 @@
-//! Searches for a chunk before declaring it lost: tries all its locations, lists the segments again, and
-//! reads the directories of packs that no segment describes.
+//! Searches for a chunk before declaring it lost: tries all its locations, lists the segments again, tries
+//! packs of the wrong length, and reads the directories of packs that no segment describes.
 
 use std::collections::HashSet;
 use std::sync::PoisonError;
@@ -12,6 +12,7 @@ use crate::index::rows::{Location, PackRow};
 use crate::index::segment::SegmentRows;
 use crate::pack::directory::Directory;
 use crate::pack::reader::is_meta_name;
+use crate::repo::open::gone_packs;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 use crate::store::error::StoreError;
 use crate::sys::parallel;
@@ -52,15 +53,20 @@ impl IndexedRepository {
         })
     }
 
-    /// Adds all unindexed packs to the index. This is slow, so it runs only once.
+    /// Adds unindexed packs, and those of the wrong length, to the index. This is slow, so it runs only once.
     pub fn search(&self) -> Result<(), ReadError> {
         let mut is_done = self.searched.lock().unwrap_or_else(PoisonError::into_inner);
         if *is_done {
             return Ok(());
         }
         self.index().refresh()?;
-        let known: HashSet<PackName> = self.index().packs().iter().map(|pack| pack.name).collect();
+        let packs = self.index().packs();
+        let known: HashSet<PackName> = packs.iter().map(|pack| pack.name).collect();
         let stored = self.repository().stored_packs(false).map_err(ReadError::List)?;
+        // A pack of the wrong length still decrypts up to the change, and a replica may have it whole.
+        self.index().readmit(
+            &gone_packs(&packs, &stored).into_iter().filter(|name| stored.contains_key(name)).collect(),
+        );
         let mut strays: Vec<(PackName, u64)> =
             stored.into_iter().filter(|(name, _)| !known.contains(name)).collect();
         strays.sort_unstable();

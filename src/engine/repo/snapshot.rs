@@ -113,6 +113,18 @@ impl Snapshot {
         self.origin.filter(|_| self.replaces.is_none()).unwrap_or(own)
     }
 
+    /// True if this snapshot has faults and was made from another, which may have fewer.
+    pub fn is_incomplete_version(&self) -> bool {
+        self.faults > 0 && self.origin.is_some()
+    }
+
+    /// True if this is a version of `other` in `repository` that lacks data which `other` refers to.
+    pub fn has_lost_more_than(&self, other: &Snapshot, repository: RepositoryId) -> bool {
+        let is_version =
+            self.original(repository) == other.original(repository) || self.replaces == Some(other.id);
+        is_version && self.faults > other.faults
+    }
+
     /// The `origin` and `replaces` of a snapshot that takes this one's place in `repository`.
     ///
     /// If nothing is removed on purpose, it keeps this one's identity, so that copies elsewhere still match.

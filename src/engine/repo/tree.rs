@@ -343,7 +343,15 @@ pub fn check_entry(entry: &Entry) -> Result<(), &'static str> {
     Ok(())
 }
 
+/// The `fault` of a directory whose tree was lost, and replaced with an empty one, begins with this.
+pub const LOST_DIRECTORY: &str = "everything in it is lost";
+
 impl Entry {
+    pub fn is_lost_directory(&self) -> bool {
+        self.kind == EntryKind::Dir
+            && self.fault.as_ref().is_some_and(|fault| fault.starts_with(LOST_DIRECTORY))
+    }
+
     /// An entry with the basic metadata of `stat`.
     pub fn new(name: &[u8], stat: &Stat) -> Self {
         Self {

@@ -39,6 +39,17 @@ impl ExistingDir {
 }
 
 impl Walk<'_> {
+    /// Records the fault and privileges of a directory, unless it only leads to the selection.
+    fn note_directory(&mut self, entry: &Entry, is_way: bool, is_empty: bool) {
+        // Patterns might have selected something in a directory of which the snapshot has nothing.
+        if !is_way || is_empty {
+            self.note_fault(entry);
+        }
+        if !is_way {
+            self.note_privileges(entry);
+        }
+    }
+
     /// Plans the directory `entry`. `there` is the entry of the same name at the target, and `selected` is
     /// true if the patterns select everything in the directory.
     pub(super) fn plan_dir(
@@ -76,10 +87,7 @@ impl Walk<'_> {
             return Ok(None);
         }
         let Some((entries, left_out)) = self.entries_of(item, entry, frames)? else { return Ok(None) };
-        if !is_way {
-            self.note_fault(entry);
-            self.note_privileges(entry);
-        }
+        self.note_directory(entry, is_way, entries.is_empty());
         let existing = match there.as_ref().map(|there| self.enter(there, above, entry, frames.len())) {
             Some(Err(error)) => {
                 self.refuse(item, chain(&error));

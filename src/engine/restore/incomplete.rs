@@ -54,7 +54,7 @@ impl Walk<'_> {
             } else {
                 ""
             };
-            let why = format!("it was not backed up completely: {}{spared}", show_path(fault.as_bytes()));
+            let why = format!("it is incomplete in the snapshot: {}{spared}", show_path(fault.as_bytes()));
             self.found.incomplete.add(&self.path, why);
         }
     }

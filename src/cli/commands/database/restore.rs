@@ -78,6 +78,7 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
     }
     opened.finish();
     let shown = report::show(context, &snapshot, (attachment, manifest.as_ref()), told, args.dry_run)?;
+    let is_whole = is_whole && attachment.fault.is_none();
     Ok(if is_whole && unread.is_none() { shown } else { Outcome::Told(ErrorKind::Partial) })
 }
 

@@ -38,6 +38,12 @@ pub enum Wanted<'a> {
 /// Determines whether the arguments are jobs or snapshots.
 pub fn wanted<'a>(args: &Args, context: &'a Context) -> Result<Wanted<'a>, Failure> {
     let all = &context.settings()?.job;
+    let typed = args.policy.policy();
+    // Otherwise the job's own policy would apply in its place.
+    if typed.is_empty() && (typed.last.is_some() || !typed.periods.is_empty()) {
+        return Err(Failure::usage("this policy keeps nothing, so nothing is forgotten")
+            .hint("keep at least one snapshot, or forget snapshots by their ids"));
+    }
     if args.names.is_empty() {
         if !args.policy.policy().is_empty() {
             return Ok(Wanted::Everything);

@@ -45,7 +45,14 @@ pub fn repair(
     let (client, keyring) = (repository.client(), repository.keyring());
     let protected = Decisions::read(client, keyring)?.protected(SystemClock.now());
     // The index is read after the snapshots were listed, so it contains everything that they need.
-    let snapshots = SnapshotList::read(client, keyring)?.snapshots;
+    let SnapshotList { snapshots, unreadable, .. } = SnapshotList::read(client, keyring)?;
+    found.extend(unreadable.into_iter().map(|one| Damaged {
+        snapshot: one.id,
+        new: None,
+        lost: Losses::default(),
+        fault: Some(format!("its record cannot be read; abandon it with `lifeboat forget {}`", one.id)),
+        name: format!("{} of {}", one.id.short(), one.host),
+    }));
     let indexed = repository.clone().load_index()?;
     let progress = context.output.progress();
     let (monitor, interrupt, threads) = (&progress, context.interrupt()?, process::cpus());
@@ -96,7 +103,7 @@ pub fn text(found: &[Damaged], is_dry_run: bool) -> String {
             lines.push(format!("    and {} more", format::count(lost.count - SHOWN as u64)));
         }
     }
-    if found.iter().any(|one| one.new.is_some()) {
+    if !found.is_empty() && found.iter().all(|one| one.new.is_some()) {
         lines.push(
             "Next: `lifeboat prune --max-unused 0%` deletes the damaged snapshots and packs; until then, \
              `lifeboat undelete` brings the snapshots back"

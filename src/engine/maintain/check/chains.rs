@@ -104,7 +104,9 @@ fn remark_on(snapshots: &[Snapshot], visibility: &Visibility, findings: &mut Fin
     let partial = snapshots.iter().filter(|one| visibility.shows(one) && one.faults > 0).count() as u64;
     if partial > 0 {
         let count = format::counted(partial, "snapshot was", "snapshots were");
-        findings.remark(format!("{count} already incomplete when made or copied; see `lifeboat snapshots`"));
+        findings.remark(format!(
+            "{count} already incomplete when made, copied or repaired; see `lifeboat snapshots`"
+        ));
     }
     let revoked = snapshots.iter().filter(|one| visibility.is_revoked(one));
     if let Some(text) = tell_revoked(&revoked.map(|one| one.host.as_str()).collect::<Vec<_>>()) {

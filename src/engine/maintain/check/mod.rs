@@ -162,8 +162,8 @@ fn check_once(
         may_mend,
         &mut findings,
     )?;
-    if used.is_some() {
-        findings.settle(known, lacks_index);
+    if let Some(used) = &used {
+        findings.settle(known, used, lacks_index);
     }
     Ok(Some(findings.finish(damage.known(known, &listing.packs), readings)))
 }

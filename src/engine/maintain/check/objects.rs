@@ -179,7 +179,8 @@ pub fn check_packs(context: &Context<'_>, listing: &Listing, findings: &mut Find
             None if is_collected(&pack.name) => continue,
             None => ("pack-missing", "it is not in the store".to_owned()),
         };
-        let id = findings.damage(code, pack_key(&pack.name), what, PACK_ADVICE);
+        let advice = if code == "pack-size" { SIZE_ADVICE } else { PACK_ADVICE };
+        let id = findings.damage(code, pack_key(&pack.name), what, advice);
         damage.pack(pack.name, id);
     }
 }
@@ -214,6 +215,9 @@ pub fn check_strays(
         let advice = if mended == needed.len() { "" } else { NEEDED_ADVICE };
         let id = findings.damage("pack-unindexed", "packs/", what, advice);
         let text = match mended {
+            mended if may_mend && mended < needed.len() => {
+                format!("{} of them could not be verified; see `lifeboat repair`", needed.len() - mended)
+            }
             0 => "nothing is lost, but restores must search the packs themselves, which takes longer"
                 .to_owned(),
             mended => format!("{mended} of them were verified and are in the index again"),
@@ -235,6 +239,8 @@ pub fn check_strays(
 pub const PACK_ADVICE: &str = "restore the object from another copy of the repository if there is one; \
                                otherwise run `lifeboat backup` with the same sources, which stores again \
                                what still exists";
+const SIZE_ADVICE: &str = "restore the object from another copy of the repository if there is one; otherwise \
+                           run `lifeboat repair`, which keeps what is intact, and then `lifeboat backup`";
 const STRAY_ADVICE: &str = "interrupted and running backups leave such packs";
 const NEEDED_ADVICE: &str = "`lifeboat check --read-data` verifies them and adds them to the index \
                              again, if the repository can be written";

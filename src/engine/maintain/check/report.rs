@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::ids::PackName;
 use crate::maintain::check::selection::Coverage;
 use crate::pack::reader::pack_name;
 use crate::repo::damage::KnownDamage;
@@ -347,14 +348,16 @@ impl Findings {
     /// Downgrades harmless damage to warnings; call after checking all trees. Applies to missing or `known`
     /// damaged packs whose contents were stored again. Also applies to segments, unless the index lacks
     /// entries that snapshots need (`lacks_index`).
-    pub fn settle(&mut self, known: &KnownDamage, lacks_index: bool) {
+    pub fn settle(&mut self, known: &KnownDamage, used: &HashSet<PackName>, lacks_index: bool) {
         let lacks_index = lacks_index || self.list.iter().any(|finding| finding.code == "chunk-missing");
         let costly = self.list.iter().filter(|finding| finding.consequence.snapshot_count > 0);
         let costly: HashSet<String> = costly.map(|finding| finding.object.clone()).collect();
         for finding in &mut self.list {
             let is_known = || pack_name(&finding.object).is_some_and(|name| known.packs.contains_key(&name));
             let is_over = match finding.code {
-                "pack-missing" | "pack-size" => true,
+                "pack-missing" => true,
+                // Readers may cope with the wrong length, but `prune` does not.
+                "pack-size" => pack_name(&finding.object).is_some_and(|name| !used.contains(&name)),
                 "pack-damaged" | "pack-swapped" | "block-damaged" | "chunk-mismatch" => is_known(),
                 "segment-damaged" | "segment-chain" | "snapshot-segments" => !lacks_index,
                 _ => false,

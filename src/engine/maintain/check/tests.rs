@@ -91,7 +91,7 @@ fn harm(fixture: &Fixture, key: &Key, other: &Key, harm: Harm) {
     let mut body = fixture.get(key).to_vec();
     let len = body.len();
     match harm {
-        Harm::Cut => body.truncate(len - 7),
+        Harm::Cut => body.truncate(len / 2),
         Harm::Emptied => body.clear(),
         Harm::FlipHeader => body[60] ^= 4,
         Harm::FlipMiddle => body[len / 2] ^= 4,

@@ -83,6 +83,8 @@ pub enum CollectError {
         it there, or take over with `lifeboat prune --take-over` once that machine no longer does it"
     )]
     OtherMachine { machine: String },
+    #[error("an incomplete snapshot replaces one whose data may be back; run `lifeboat repair`")]
+    Replaced,
     #[error("interrupted; the next run continues from here")]
     Interrupted,
 }
@@ -117,6 +119,7 @@ impl CollectError {
             | CollectError::Lost { .. }
             | CollectError::Segment { .. } => ErrorKind::Damage,
             CollectError::Cache
+            | CollectError::Replaced
             | CollectError::Merge(_)
             | CollectError::Compress(_)
             | CollectError::Seal(_) => ErrorKind::Failed,

@@ -5,7 +5,7 @@
 //! run, on any machine. Each step reads the repository again, and writes the next record only if nobody else
 //! has done so in the meantime.
 
-mod copier;
+pub(super) mod copier;
 pub mod error;
 pub(super) mod lost;
 pub mod mark;
@@ -58,6 +58,8 @@ pub struct CollectOptions {
     pub repack: Option<RepackLimits>,
     /// Take over from the machine that has collected so far, if the store allows only one.
     pub takes_over: bool,
+    /// Fail with [`CollectError::Replaced`] rather than delete a snapshot that an incomplete one replaces.
+    pub spares_replaced: bool,
 }
 
 /// Deletes what no snapshot needs. An error means that this run ended early: nothing that a snapshot needs
@@ -155,6 +157,12 @@ struct Live {
 }
 
 impl Live {
+    /// True if a visible snapshot lacks data that a forgotten version of it refers to.
+    fn has_replaced(&self, repository: &Repository) -> bool {
+        let mut incomplete = self.snapshots.iter().filter(|one| one.is_incomplete_version());
+        incomplete.any(|new| self.forgotten.iter().any(|old| new.has_lost_more_than(old, repository.id())))
+    }
+
     fn ids(&self) -> Vec<SnapshotId> {
         self.snapshots.iter().map(|snapshot| snapshot.id).collect()
     }
@@ -289,6 +297,9 @@ impl Run<'_> {
     /// Condemns the packs that no snapshot needs, if there is anything to collect.
     fn condemn(&mut self, newest: &Newest, has_begun: &mut bool) -> Result<bool, CollectError> {
         let live = self.live()?;
+        if self.options.spares_replaced && live.has_replaced(self.context.repository) {
+            return Err(CollectError::Replaced);
+        }
         let (mut survey, mut marked) = self.mark(&live, &HashSet::new(), &HashSet::new(), None)?;
         let Context { repository, monitor, interrupt, .. } = self.context;
         let wasteful = self.wasteful(&survey, &marked)?;

@@ -54,7 +54,7 @@ fn what_the_snapshot_does_not_have_whole_replaces_nothing() {
     let mut world = World::default();
     let mut entries =
         vec![world.file("new", &[0; 9]), world.file("old", &[0; 9]), world.file("same", &[0; 9])];
-    entries.iter_mut().for_each(|entry| entry.fault = Some("9 bytes of it are lost and became zeros".into()));
+    entries.iter_mut().for_each(|entry| entry.fault = Some("zeros replace 9 B of lost data".into()));
     let origin = world.origin(entries);
     for overwrite in [Overwrite::IfChanged, Overwrite::Always] {
         let place = Place::new();
@@ -231,7 +231,7 @@ fn an_incomplete_directory_of_the_snapshot_deletes_nothing() {
     options.delete = true;
     let summary = world.restore(&origin, &options).unwrap();
     assert!(place.has("d/precious"));
-    assert!(summary.incomplete[0].why.contains("not backed up completely"), "{summary:?}");
+    assert!(summary.incomplete[0].why.contains("incomplete in the snapshot"), "{summary:?}");
 }
 
 #[test]

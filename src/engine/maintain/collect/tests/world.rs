@@ -288,6 +288,7 @@ impl World {
             max_time: self.max_time,
             repack: self.repack,
             takes_over: self.takes_over,
+            spares_replaced: false,
         };
         collect(context, options)
     }
