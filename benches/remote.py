@@ -422,7 +422,8 @@ def histories(options, log):
                 def step(kind):
                     proxy.take()
                     facts = tool.run(kind, log, source=tree.path, kept=options.backups // 2)
-                    return facts | {"requests": proxy.take()["requests"]}
+                    seen = proxy.take()
+                    return facts | {"requests": seen["requests"], "round_trips": seen["round_trips"]}
 
                 rounds[name].append(compare.history(step, tree, options.backups))
         compare.print_history(rounds)
