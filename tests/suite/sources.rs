@@ -363,3 +363,12 @@ fn a_disk_that_is_too_full_for_repacking_is_still_pruned() {
     let Some(run) = among_mounts(&world, script) else { return };
     assert!(run.status == Some(0) && run.stdout.contains("status 3"), "{run:?}");
 }
+
+#[test]
+fn a_rescue_and_a_drill_need_no_sysfs() {
+    let world = World::new();
+    let script = "mkdir s; echo own > s/own; $LB backup s; mount -t tmpfs none /sys
+        $LB rescue --target new; $LB drill --dir .";
+    let Some(run) = among_mounts(&world, script) else { return };
+    assert_eq!(run.status, Some(0), "{run:?}");
+}

@@ -391,7 +391,8 @@ fn options(file: &PlanFile, protected: &[DiskIdentity]) -> Options {
 
 /// The disks that the plan protects. Connected disks are resolved to their full identity.
 pub fn protect(file: &PlanFile) -> Result<Vec<DiskIdentity>, PlanError> {
-    let here = disk::disks().map_err(PlanError::Look)?;
+    // Most plans need no disks, and must work where /sys is not mounted, as in a chroot.
+    let here = if file.protect.is_empty() { Vec::new() } else { disk::disks().map_err(PlanError::Look)? };
     let mut protected = Vec::new();
     for name in &file.protect {
         let DiskName::Device(identity) = name else {
