@@ -148,7 +148,8 @@ pub fn goals(job: &JobHealth, repository: &RepositoryHealth, here: &str, now: Ti
         command: format!("{}{on}", backup_command(&job.job)),
     };
     // Evaluate as of `known_at`: another host may have made backups since that query.
-    let mut goals = vec![backup.goal("backup", job.known_at)];
+    let noun = if job.figures.lacks_source { "complete backup" } else { "backup" };
+    let mut goals = vec![backup.goal(noun, job.known_at)];
     if is_here {
         let drill = RecurringTask {
             kind: "drill",

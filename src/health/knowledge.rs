@@ -57,7 +57,7 @@ impl Knowledge {
         let is_newer = |seen: &Seen| done.is_none_or(|done| seen.asked > done.ended);
         let backed_up = match seen.max_by_key(|seen| seen.asked) {
             Some(seen) if is_newer(seen) && !facts.name.ends_with('/') => of_job(seen),
-            seen => done.map(|done| done.began).max(seen.and_then(of_job)),
+            seen => record.and_then(Record::whole_at).max(seen.and_then(of_job)),
         };
         let days = record.map(|record| record.days.clone()).unwrap_or_default();
         let drill_done = drill.and_then(|record| record.done.as_ref());

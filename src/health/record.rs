@@ -47,6 +47,9 @@ pub struct Figures {
     /// Sources that could not be read completely.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unreadable_files: Option<u64>,
+    /// True if a backup lacks a whole source, disk or dump.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub lacks_source: bool,
     /// Bytes that the run added to the repository.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stored_bytes: Option<u64>,
@@ -143,6 +146,9 @@ pub struct Record {
     pub done: Option<Attempt>,
     /// When the last run without any problem began.
     pub ok: Option<Timestamp>,
+    /// If `done` lacks a source: when the last run began that lacked none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub whole_before: Option<Timestamp>,
     pub failures: u64,
     /// When each part of the packs was last read, by `(part, parts)`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -161,6 +167,7 @@ impl Record {
             last: None,
             done: None,
             ok: None,
+            whole_before: None,
             failures: 0,
             read: Vec::new(),
             days: Vec::new(),
@@ -170,6 +177,12 @@ impl Record {
     /// When the last successful run began. The age of its data is measured from this time.
     pub fn done_at(&self) -> Option<Timestamp> {
         self.done.as_ref().map(|attempt| attempt.began)
+    }
+
+    /// When the last backup began that lacked no source. A few unreadable files do not count as a lack.
+    pub fn whole_at(&self) -> Option<Timestamp> {
+        let whole = self.done.as_ref().filter(|done| !done.figures.lacks_source);
+        whole.map(|done| done.began).or(self.whole_before)
     }
 
     /// The time since which every pack has been read at least once; `None` if some never were.
@@ -192,6 +205,7 @@ impl Record {
         }
         self.failures = if attempt.is_done() { 0 } else { self.failures + 1 };
         if attempt.is_done() {
+            self.whole_before = self.whole_at().filter(|_| attempt.figures.lacks_source);
             self.done = Some(Attempt { message: String::new(), ..attempt.clone() });
         }
         self.last = Some(attempt);
@@ -229,7 +243,9 @@ impl Record {
         let times = attempts.flat_map(|attempt| [&mut attempt.began, &mut attempt.ended]);
         let read = self.read.iter_mut().map(|(_, time)| time);
         let mut is_changed = false;
-        for time in times.chain(&mut self.ok).chain(read).chain([&mut self.known_since]) {
+        for time in
+            times.chain(&mut self.ok).chain(&mut self.whole_before).chain(read).chain([&mut self.known_since])
+        {
             if *time > now {
                 (*time, is_changed) = (now, true);
             }

@@ -34,6 +34,7 @@ pub struct Seen {
 pub struct Series {
     pub host: String,
     pub job: String,
+    /// The newest snapshot that lacks no source, disk or dump; the oldest if all do.
     pub newest: Timestamp,
     /// Total length of all files in the newest snapshot.
     pub source_bytes: u64,
@@ -73,10 +74,20 @@ impl Seen {
         });
         let is_alone =
             |host: &str, job: &str| newest.keys().filter(|one| one.0 == host && one.2 == job).count() == 1;
+        let whole_at = |newest: &Snapshot| {
+            let is_whole = |one: &&Snapshot| {
+                one.missing.is_empty() && one.attachments.iter().all(|dump| dump.fault.is_none())
+            };
+            let own = snapshots.iter().filter(|one| {
+                one.job == newest.job && one.time <= newest.time && host_of(one) == host_of(newest)
+            });
+            let whole = own.clone().filter(is_whole).map(|one| one.time).max();
+            whole.or_else(|| own.map(|one| one.time).min()).unwrap_or(newest.time)
+        };
         let series = newest.iter().map(|((host, title, job), snapshot)| Series {
             host: if own.contains(title) || is_alone(host, job) { (*host).to_owned() } else { title.clone() },
             job: (*job).to_owned(),
-            newest: snapshot.time,
+            newest: whole_at(snapshot),
             source_bytes: snapshot.statistics.total_bytes,
         });
         let series = series.collect();

@@ -365,6 +365,22 @@ fn a_disk_that_is_too_full_for_repacking_is_still_pruned() {
 }
 
 #[test]
+fn backups_that_lack_a_source_or_a_disk_do_not_meet_the_objective() {
+    let world = World::new();
+    let config = "[repository.main]\nurl = 'repo'\n[job.j]\nsources = ['s', 'm']\n[objectives]\nrpo = '3s'\n";
+    fs::write(world.path("lifeboat.toml"), config).unwrap();
+    let script = "export LIFEBOAT_CONFIG=$PWD/lifeboat.toml LIFEBOAT_REPO=main
+        mkdir -p s/nest m disk; touch m/file disk/file; mount --bind disk s/nest
+        look() { $LB backup j || true; $LB status $1 >&2 && echo met || echo $?; }
+        look; umount s/nest; sleep 4; look
+        mount --bind disk s/nest; mv m away; look; look --refresh
+        mv away m; look";
+    let Some(run) = among_mounts(&world, script) else { return };
+    assert_eq!(run.stdout.split_whitespace().collect::<Vec<_>>(), ["met", "5", "5", "5", "met"], "{run:?}");
+    assert!(run.stderr.contains("the last complete backup is"), "{run:?}");
+}
+
+#[test]
 fn a_rescue_and_a_drill_need_no_sysfs() {
     let world = World::new();
     let script = "mkdir s; echo own > s/own; $LB backup s; mount -t tmpfs none /sys
