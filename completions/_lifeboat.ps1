@@ -1595,8 +1595,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;kit;create' {
-            [CompletionResult]::new('-o', '-o', [CompletionResultType]::ParameterName, 'The archive (default: lifeboat-kit-HOST.tar, here)')
-            [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'The archive (default: lifeboat-kit-HOST.tar, here)')
+            [CompletionResult]::new('-o', '-o', [CompletionResultType]::ParameterName, 'The archive (default: lifeboat-kit-HOST.tar, here; with -NAME for a repository besides the default)')
+            [CompletionResult]::new('--output', '--output', [CompletionResultType]::ParameterName, 'The archive (default: lifeboat-kit-HOST.tar, here; with -NAME for a repository besides the default)')
             [CompletionResult]::new('--shares', '--shares', [CompletionResultType]::ParameterName, 'Print N shares of a new key, any M of which open the repository; each on its own sheet')
             [CompletionResult]::new('--new-passphrase-file', '--new-passphrase-file', [CompletionResultType]::ParameterName, 'Read the new passphrase from the first line of a file')
             [CompletionResult]::new('--new-passphrase-command', '--new-passphrase-command', [CompletionResultType]::ParameterName, 'Read the new passphrase from the first line that a command prints')

@@ -1545,8 +1545,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand test 'Prove that a kit is sufficient: open it in an empty environment, and read a file of each job'
         }
         &'lifeboat;kit;create'= {
-            cand -o 'The archive (default: lifeboat-kit-HOST.tar, here)'
-            cand --output 'The archive (default: lifeboat-kit-HOST.tar, here)'
+            cand -o 'The archive (default: lifeboat-kit-HOST.tar, here; with -NAME for a repository besides the default)'
+            cand --output 'The archive (default: lifeboat-kit-HOST.tar, here; with -NAME for a repository besides the default)'
             cand --shares 'Print N shares of a new key, any M of which open the repository; each on its own sheet'
             cand --new-passphrase-file 'Read the new passphrase from the first line of a file'
             cand --new-passphrase-command 'Read the new passphrase from the first line that a command prints'

@@ -1309,7 +1309,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -f -a "create" -d 'Make a kit: this program, the repository\'s address, the configuration, and a key'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -f -a "open" -d 'Start from a kit: open the repository, restore the configuration, and show what to type next'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -f -a "test" -d 'Prove that a kit is sufficient: open it in an empty environment, and read a file of each job'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s o -l output -d 'The archive (default: lifeboat-kit-HOST.tar, here)' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s o -l output -d 'The archive (default: lifeboat-kit-HOST.tar, here; with -NAME for a repository besides the default)' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l shares -d 'Print N shares of a new key, any M of which open the repository; each on its own sheet' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase-file -d 'Read the new passphrase from the first line of a file' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase-command -d 'Read the new passphrase from the first line that a command prints' -r

@@ -259,3 +259,30 @@ fn a_kit_brings_the_key_of_its_bucket_sealed() {
     // Without the variables: only the kit has the key now.
     site.ok(&["kit", "test", "--passphrase-file", "kit.pass"]);
 }
+
+#[test]
+fn the_kit_of_another_repository_is_never_replaced() {
+    let (site, other) = (Site::new(), Site::new());
+    let (kit, page) = (site.world.path("k.tar"), site.world.path("k.html"));
+    let words = ["kit", "create", "--shares", "2/3", "-o", kit.to_str().unwrap()];
+    other.ok(&words);
+    let shares = fs::read(&page).unwrap();
+    assert_eq!(site.run(&words).status, Some(2));
+    fs::remove_file(&kit).unwrap();
+    let refused = site.run(&words);
+    assert_eq!((refused.status, fs::read(&page).unwrap()), (Some(2), shares), "{refused:?}");
+    let (_, command) = refused.stderr.split_once("away: ").unwrap();
+    assert_eq!(finish(shell(&site.world.sandbox, command)).status, Some(0));
+    site.ok(&words);
+    site.ok(&["key", "rotate"]);
+    site.ok(&words);
+
+    let file = site.world.path(".config/lifeboat/lifeboat.toml");
+    let text = fs::read_to_string(&file).unwrap().replace("[defaults]", "[defaults]\nrepository = 'main'");
+    let (url, key) = (other.world.path("repo"), other.world.path("identity"));
+    fs::write(&file, format!("{text}[repository.far]\nurl = {url:?}\nidentity_file = {key:?}\n")).unwrap();
+    for (name, archive) in [("main", "lifeboat-kit-web1.tar"), ("far", "lifeboat-kit-web1-far.tar")] {
+        site.ok(&["kit", "create", "--key-inside", "--repo", name]);
+        assert!(site.world.path(archive).exists());
+    }
+}

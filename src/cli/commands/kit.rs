@@ -65,7 +65,7 @@ pub enum Command {
 
 #[derive(Clone, Debug, Default, clap::Args)]
 pub struct CreateArgs {
-    /// The archive (default: lifeboat-kit-HOST.tar, here)
+    /// The archive (default: lifeboat-kit-HOST.tar, here; with -NAME for a repository besides the default)
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
 

@@ -38,14 +38,15 @@ const OWN_PROGRAM: &str = "/proc/self/exe";
 
 pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
     let host = own_host(context)?;
-    let path = args.output.clone().unwrap_or_else(|| format!("lifeboat-kit-{host}.tar").into());
+    let mut choice = context.repository(None)?;
+    let path = args.output.clone().map_or_else(|| usual_name(&host, &choice, context), Ok)?;
     let path = std::path::absolute(&path).map_err(|error| SysError::at("find", &path, error))?;
     let before = Archive::read(&path)?;
     expect_free_page(args, &path.with_extension("html"))?;
-    let mut choice = context.repository(None)?;
     let typed = of_repository(&mut choice)?;
     let repository = opening::chosen(context, &choice, context.local_paths()?, Role::Restorer)?;
     repository.keyring().need(Role::Restorer, "making a kit")?;
+    expect_own(&path, before.as_ref(), &repository.config().fingerprint().to_string())?;
     let mut left_out = Vec::new();
     let site = site(&repository, &choice, context, &mut left_out)?;
     let key = KitKey::make(&args.key, before.as_ref(), typed, &repository)?;
@@ -98,6 +99,31 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
         tell(&path, page.as_deref(), &risk, &left_out, context)?;
     }
     Ok(if left_out.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
+}
+
+/// The archive's default name. Among several repositories, only the default one goes without its name.
+fn usual_name(host: &str, choice: &RepositoryChoice, context: &Context) -> Result<PathBuf, Failure> {
+    let settings = context.settings()?;
+    let is_usual = settings.repository.len() < 2 || settings.defaults.repository == choice.name;
+    let name = choice.name.as_ref().filter(|_| !is_usual).map(|name| format!("-{}", name.replace('/', "_")));
+    Ok(format!("{FOLDER}-{host}{}.tar", name.unwrap_or_default()).into())
+}
+
+/// Refuses to overwrite the archive or the page of another repository's kit, which may be its only key.
+fn expect_own(path: &Path, before: Option<&Archive>, fingerprint: &str) -> Result<(), Failure> {
+    let archive = before.filter(|before| before.manifest.fingerprint != fingerprint).map(|_| path.to_owned());
+    let page = Some(path.with_extension("html")).filter(|page| page::is_of_another(page, fingerprint));
+    let files: Vec<PathBuf> = archive.into_iter().chain(page).collect();
+    let Some(first) = files.first() else { return Ok(()) };
+    let word = |path: &Path| escape::shell(&path.to_string_lossy());
+    let dir = word(&path.with_file_name(format!("other-kit-{}", SystemClock.now().seconds)));
+    let words: Vec<String> = files.iter().map(|file| word(file)).collect();
+    let text =
+        format!("{} belongs to the kit of another repository, and is not replaced", escape::path(first));
+    Err(Failure::usage(text).hint(format!(
+        "give the new kit another name, or move the old one away: mkdir {dir} && mv {} {dir}",
+        words.join(" ")
+    )))
 }
 
 /// Refuses to overwrite a file that is not a kit's printable page.

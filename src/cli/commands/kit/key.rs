@@ -21,6 +21,9 @@ use crate::repo::slots::{NewSlot, create_slot, list_slots, remove_slot};
 use crate::sys::clock::SystemClock;
 use crate::sys::file::read_bounded;
 
+/// The number of letters and digits in a share.
+const SHARE_LEN: usize = 48;
+
 /// The passphrase that opens a kit, and its key slot.
 pub struct KitKey {
     /// `None` if the key is reused from an earlier kit whose archive did not contain the passphrase.
@@ -171,6 +174,16 @@ fn refused(error: ShareError) -> Failure {
     Failure::new(ErrorKind::Key, error.to_string())
 }
 
+/// Explains why `typed` was refused. The page prints a share on two lines, so one may have been left out.
+fn why_not(typed: &str, error: &ShareError) -> String {
+    match typed.chars().filter(char::is_ascii_alphanumeric).count() {
+        count @ ..SHARE_LEN => format!(
+            "this share is incomplete: it has {count} of {SHARE_LEN} characters; type both lines as one"
+        ),
+        _ => error.to_string(),
+    }
+}
+
 /// Prompts for each share in turn, asking again after a typo.
 fn ask_shares(needed: u8, mut shares: Vec<TypedShare>) -> Result<SecretText, Failure> {
     while shares.len() < usize::from(needed) {
@@ -181,8 +194,22 @@ fn ask_shares(needed: u8, mut shares: Vec<TypedShare>) -> Result<SecretText, Fai
                 prompts().message("This is a share that you have typed already.");
             }
             Ok(share) => shares.push(share),
-            Err(error) => prompts().message(&format!("{error}.")),
+            Err(error) => prompts().message(&format!("{}.", why_not(&typed, &error))),
         }
     }
     combine(&shares).map_err(refused)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn one_line_of_a_share_is_called_incomplete_and_a_whole_one_mistyped() {
+        let shares = deal(2, 2).1;
+        let share = shares[0].expose();
+        assert!(why_not(&share[..26], &ShareError::Mistyped).contains("incomplete"));
+        assert!(why_not(share, &ShareError::Mistyped).contains("mistyped"));
+        assert_eq!(share.len(), SHARE_LEN);
+    }
 }

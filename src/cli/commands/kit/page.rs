@@ -49,6 +49,12 @@ pub fn is_at(path: &Path) -> bool {
     String::from_utf8_lossy(&text).contains(&format!("{FOLDER}/{PROGRAM} kit open"))
 }
 
+/// True if the file at `path` is the page of a kit, but not for the repository with this `fingerprint`.
+pub fn is_of_another(path: &Path, fingerprint: &str) -> bool {
+    let text = read_bounded(path, FILE_MAX_BYTES).unwrap_or_default();
+    is_at(path) && !String::from_utf8_lossy(&text).contains(fingerprint)
+}
+
 /// The page with a sheet for each share.
 pub fn page(manifest: &Manifest, archive: &str, key: &KitKey, context: &Context) -> Report {
     let mut report = without_shares(manifest, archive, key, context);
