@@ -361,6 +361,10 @@ fn a_schedule_counts_as_installed_only_if_something_will_start_it() {
         $0 schedule list | grep inactive
         printf cron > /proc/$$/comm
         $0 schedule install; $0 schedule list | grep yes
+        for change in 'chmod 664' 'chown 12345'; do
+            $change /etc/cron.d/lifeboat-backup-home; $0 schedule list | grep 'backup-home.*inactive'
+            $0 schedule install; $0 schedule list | grep 'backup-home.*yes'
+        done
         mkdir -p /run/systemd/system
         $0 schedule install --with systemd; test -z \"$(ls /etc/cron.d)\"
         $0 schedule list | grep inactive

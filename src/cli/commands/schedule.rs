@@ -34,7 +34,8 @@ use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
 use crate::text::table::{Shrink, Table};
 
-const INACTIVE: &str = "will not start (the timer or cron is stopped, or the program has moved)";
+const INACTIVE: &str =
+    "will not start (the timer or cron is stopped or refuses it, or the program has moved)";
 
 /// Commands for scheduled runs.
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -177,7 +178,7 @@ fn list(args: &PlaceArgs, context: &Context) -> CommandResult {
     rows.iter().for_each(|row| table.row([row.task.as_str(), &row.when, row.installed, &row.command]));
     context.output.table(&table)?;
     if rows.iter().any(|row| row.installed != "yes") {
-        context.output.note("`lifeboat schedule install` makes the schedule match the configuration");
+        context.output.note(&format!("to make the schedule match the configuration: {}", place.remedy()));
     }
     Ok(Outcome::Done)
 }
@@ -189,12 +190,17 @@ pub fn is_installed(context: &Context) -> Result<bool, Failure> {
     Ok(tasks.iter().all(is_there) && place.orphans(&tasks, context).is_empty())
 }
 
+/// Whether any task is installed, whatever its state.
+pub fn has_any(context: &Context) -> bool {
+    Place::new(&PlaceArgs::default(), context).is_ok_and(|place| place.has_any())
+}
+
 /// The problem that `status` shows for missing and outdated tasks. Monitors leave this out, because the
 /// result depends on the caller's user and environment.
 pub fn uninstalled(context: &Context) -> Option<Problem> {
     let (place, mut tasks) = (Place::new(&PlaceArgs::default(), context).ok()?, tasks(context).ok()?);
     tasks.retain(|task| matches!(place.state(task, context), Ok("no" | "outdated")));
-    problem("not installed, or outdated", &tasks)
+    Some(Problem { command: place.remedy().into(), ..problem("not installed, or outdated", &tasks)? })
 }
 
 /// The problem for tasks that are installed but will not start.

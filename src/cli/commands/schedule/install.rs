@@ -23,6 +23,7 @@ const CREDENTIALS: [(&str, &str); 2] =
 
 const UNITS: &str = "/etc/systemd/system";
 const CRON_FILES: &str = "/etc/cron.d";
+const PRINT_LINES: &str = "lifeboat schedule print --with cron  # put these lines into `crontab -e`";
 
 /// Where schedule files are installed, and which scheduler reads them.
 pub struct Place {
@@ -52,6 +53,9 @@ impl Place {
         let place = Self { dir, scheduler, is_root, is_live: args.dir.is_none() };
         // Keep using cron if an earlier install chose it with `--with cron`.
         let is_open = args.with.is_none() && scheduler == Scheduler::Systemd && place.own().is_empty();
+        if is_open && place.is_live && !is_root && has_own_lines() {
+            return Ok(Self { dir: CRON_FILES.into(), scheduler: Scheduler::Cron, ..place });
+        }
         Ok(place.other().filter(|_| is_open).unwrap_or(place))
     }
 
@@ -68,6 +72,22 @@ impl Place {
     /// Whether the runs belong in the user's crontab, which only the user edits.
     fn is_crontab(&self) -> bool {
         self.is_live && self.scheduler == Scheduler::Cron && !self.is_root
+    }
+
+    /// The command that makes the schedule match the configuration.
+    pub fn remedy(&self) -> &'static str {
+        if self.is_crontab() { PRINT_LINES } else { "lifeboat schedule install" }
+    }
+
+    /// Whether any task is installed, whatever its state.
+    pub fn has_any(&self) -> bool {
+        if self.is_crontab() { has_own_lines() } else { !self.own().is_empty() || self.other().is_some() }
+    }
+
+    /// True if cron ignores the file at `path`, because somebody besides root could change it.
+    fn is_refused(&self, path: &Path) -> bool {
+        let is_open = |file: fs::Metadata| file.uid() != 0 || file.mode() & 0o022 != 0;
+        self.is_live && self.scheduler == Scheduler::Cron && path.metadata().is_ok_and(is_open)
     }
 
     /// Fails if the installed files belong to another configuration that still exists.
@@ -146,17 +166,17 @@ impl Place {
     pub fn state(&self, task: &Task, context: &Context) -> Result<&'static str, Failure> {
         let files = self.files(task, context)?;
         if self.is_crontab() {
-            let listed = Invocation::new("crontab", ["-l"]).run(Input::Nothing, None);
-            let listed = listed.map(|listed| listed.text()).unwrap_or_default();
+            let listed = crontab();
             let is_there = |line: &str| line.starts_with('#') || listed.lines().any(|one| one == line);
             return Ok(if files.iter().all(|(_, text)| text.lines().all(is_there)) { "yes" } else { "no" });
         }
         let present =
             files.iter().map(|(name, text)| Some(fs::read_to_string(self.dir.join(name)).ok()? == *text));
         let present: Vec<Option<bool>> = present.collect();
+        let is_dead = |name: &str| self.lacks_program(name) || self.is_refused(&self.dir.join(name));
         Ok(if present.iter().all(Option::is_none) || self.expect_ours(context).is_err() {
             "no"
-        } else if !self.is_active(task) || files.iter().any(|(name, _)| self.lacks_program(name)) {
+        } else if !self.is_active(task) || files.iter().any(|(name, _)| is_dead(name)) {
             "inactive"
         } else if present.iter().all(|same| *same == Some(true)) {
             "yes"
@@ -243,6 +263,17 @@ impl Place {
     }
 }
 
+/// The user's crontab; empty if there is none.
+fn crontab() -> String {
+    let listed = Invocation::new("crontab", ["-l"]).run(Input::Nothing, None);
+    listed.map(|listed| listed.text()).unwrap_or_default()
+}
+
+/// Whether the user's crontab starts a task.
+fn has_own_lines() -> bool {
+    crontab().lines().any(|line| !line.starts_with('#') && program_of(line).is_some())
+}
+
 fn runs_systemd() -> bool {
     Path::new("/run/systemd/system").exists()
 }
@@ -254,7 +285,7 @@ fn changed(place: &Place, tasks: &[&Task], context: &Context) -> Result<Vec<(Pat
         for (name, text) in place.files(task, context)? {
             let path = place.dir.join(name);
             match fs::read_to_string(&path) {
-                Ok(present) if present == text => {}
+                Ok(present) if present == text && !place.is_refused(&path) => {}
                 Ok(present) if present.starts_with(MARK) => changed.push((path, text)),
                 Err(error) if error.kind() == io::ErrorKind::NotFound => changed.push((path, text)),
                 _ => {
@@ -274,7 +305,7 @@ fn changed(place: &Place, tasks: &[&Task], context: &Context) -> Result<Vec<(Pat
 /// Updates the files according to the configuration. Tasks that were not selected are not changed.
 pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> CommandResult {
     if place.is_crontab() {
-        return Err(Failure::usage("without systemd, only root can install schedules")
+        return Err(Failure::usage("with cron, only root can install schedules")
             .hint("`lifeboat schedule print --with cron` prints lines for `crontab -e`"));
     }
     let other = place.other();
@@ -333,6 +364,10 @@ pub fn install(place: &Place, tasks: &[(Task, bool)], context: &Context) -> Comm
 
 /// Removes the files of both schedulers, unless one is named.
 pub fn remove(place: &Place, args: &PlaceArgs, context: &Context) -> CommandResult {
+    if place.is_crontab() && place.has_any() {
+        return Err(Failure::usage("the schedule is in your crontab, which Lifeboat does not change")
+            .hint("delete its lines with `crontab -e`"));
+    }
     let (names, other) = (&args.names, place.other().filter(|_| args.with.is_none()));
     let places = || other.iter().chain([place]);
     places().try_for_each(|place| place.expect_ours(context))?;
