@@ -25,6 +25,7 @@ pub mod kits;
 pub mod locks;
 pub mod manual;
 pub mod manual_files;
+mod missing_jobs;
 pub mod notifying;
 pub mod opening;
 pub mod output;

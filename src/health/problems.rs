@@ -76,6 +76,10 @@ impl Health {
         problems
     }
 
+    fn is_only_repository(&self, name: &str) -> bool {
+        self.repository(name).is_some() && self.jobs.iter().all(|job| job.job != name)
+    }
+
     /// Returns a problem if the last run in `record` failed.
     fn failure(&self, record: &Record) -> Option<Problem> {
         // Skip degraded runs: lagging replicas are reported separately, and may have caught up since.
@@ -84,6 +88,14 @@ impl Health {
         let name = shell(&record.name);
         let command = match record.kind.as_str() {
             "backup" if self.jobs.iter().any(|job| job.job == record.name) => backup_command(&record.name),
+            // A drill that fails as a whole is recorded for its repository, and a later one for each job.
+            "drill" if self.is_only_repository(&record.name) => {
+                let jobs = self.jobs.iter().filter(|job| job.repository == record.name);
+                if jobs.filter_map(|job| job.last_drill.as_ref()).any(|drill| drill.ended > last.ended) {
+                    return None;
+                }
+                format!("lifeboat drill --repo {name}")
+            }
             "drill" => format!("lifeboat drill {name}"),
             "check" | "prune" => format!("lifeboat {} --repo {name}", record.kind),
             "lock-audit" | "lock-extend" => format!("lifeboat lock extend --repo {name}"),

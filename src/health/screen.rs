@@ -95,7 +95,7 @@ pub fn cells_of(job: &JobHealth, health: &Health) -> [String; 6] {
         let all = one.replicas.as_ref()?.len().max(1);
         Some(format!("{} of {all}", one.complete_replicas()?))
     });
-    let drilled = match job.recovery_seconds {
+    let drilled = match job.drilled.and(job.recovery_seconds) {
         Some(took) => format!("{}, in {}", since(job.drilled), span(took as i64)),
         None => since(job.drilled),
     };

@@ -664,3 +664,23 @@ fn a_drill_says_how_to_leave_out_a_replaced_machine() {
     let name = text.split_once("newer one: lifeboat drill ").unwrap().1.trim().trim_matches('\'');
     said(&world, &format!("drill --rpo 26h {name}"), 0);
 }
+
+#[test]
+fn a_job_without_a_backup_makes_the_drill_partial_and_the_others_are_drilled() {
+    let world = scheduled();
+    let new = "[job.new]\nsources = 'source'\nschedule = 'hourly'\n";
+    fs::write(world.path("lifeboat.toml"), format!("{CONFIGURATION}{new}")).unwrap();
+    said(&world, "drill", 2);
+    assert!(said(&world, "status", 0).contains("lifeboat drill --repo main"));
+    said(&world, "backup home", 0);
+    for line in ["drill", "schedule run drill-main"] {
+        let text = said(&world, line, 3);
+        assert!(text.contains("1 of 2 jobs failed") && text.contains("backup new"), "{text}");
+    }
+    let status = said(&world, "status", 0);
+    assert!(!status.contains("drill --repo main") && !status.contains("never, in"), "{status}");
+    said(&world, "drill home", 0);
+    said(&world, "drill new", 3);
+    said(&world, "config publish", 0);
+    assert_eq!(world.run(&["drill"]).status, Some(3), "by the published configuration");
+}

@@ -12,7 +12,6 @@ use std::path::{Path, PathBuf};
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::choosing::{self, FilterArgs};
-use crate::cli::commands::rescue;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::global::opening_options;
@@ -20,7 +19,7 @@ use crate::cli::published::{CONFIGURATION, RUNBOOKS};
 use crate::cli::secrets::OtherKeys;
 use crate::cli::settings::model::Settings;
 use crate::cli::values::parse_host;
-use crate::cli::{opening, settings};
+use crate::cli::{missing_jobs, opening, settings};
 use crate::repo::open::Repository;
 use crate::runbook::library;
 use crate::sys::file::{absolute, atomic_write, create_private_dir};
@@ -85,7 +84,7 @@ pub fn bring_back(args: &Args, kit: Option<&Path>, context: &Context) -> Command
     let shelf = choosing::select(context, &repository, &[], &FilterArgs::default())?;
     let options = opening_options(args.url.as_deref(), &context.global);
     if let Some(host) = &host {
-        let lacking = rescue::missing::missing(context, &repository, &shelf, Some(host))?;
+        let lacking = missing_jobs::missing(context, &repository, &shelf, Some(host))?;
         let findings = lacking.into_iter().flat_map(|(_, job)| job.findings);
         problems.extend(findings.map(|finding| format!("{}: {}", finding.what, finding.why)));
     }

@@ -6,7 +6,6 @@ mod again;
 mod ask;
 mod carry;
 mod damaged;
-pub mod missing;
 mod room;
 mod show;
 

@@ -24,7 +24,8 @@ pub fn tell(one: &Rehearsal, id: &str, of_repository: &Activity, context: &Conte
     let is_own = one.snapshots.iter().all(|tested| tested.host == own);
     let name = one.job.clone().filter(|_| is_own).unwrap_or_else(|| one.name.clone());
     let mut activity = Activity { name, job: one.job.clone(), ..of_repository.clone() };
-    activity.figures.recovery_seconds = (!one.is_sample).then_some(one.rto_seconds);
+    activity.figures.recovery_seconds =
+        (!one.is_sample && !one.snapshots.is_empty()).then_some(one.rto_seconds);
     let (outcome, recorded) = match one.verdict() {
         Verdict::Passed => (EventOutcome::Ok, EventOutcome::Ok),
         // The data was restored, so record a success; the recorded metrics still show the time taken.

@@ -16,6 +16,7 @@ use crate::cli::commands::plan::operator::People;
 use crate::cli::commands::runbook::begin::operator;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::missing_jobs::{Missing, is_named, undrilled};
 use crate::cli::notifying::{self, Activity};
 use crate::cli::{opening, published};
 use crate::crypto::derive::random_bytes;
@@ -65,7 +66,7 @@ fn drill(args: &RunArgs, context: &Context, choice: &RepositoryChoice) -> Result
     context.interrupt()?;
     let (started, state_dir) = (SystemClock.now(), context.state_dir()?);
     let repository = opening::able(context, None, Role::Restorer, "restoring files")?;
-    let subjects = subjects(args, context, &repository)?;
+    let (subjects, missing) = subjects(args, context, &repository)?;
     let time: String = format::utc(started).chars().filter(|c| !"-:".contains(*c)).collect();
     let id = format!("{time}-{}", hex::encode(&random_bytes::<4>()));
     let (scratch, leftovers) = Scratch::create(&state_dir, &place(args, context), &id)?;
@@ -79,7 +80,8 @@ fn drill(args: &RunArgs, context: &Context, choice: &RepositoryChoice) -> Result
     let rehearsed = rehearse(args, context, choice, (repository, subjects), &scratch.dir);
     let has_ended = rehearsed.as_ref().map_or(true, |(.., has_ended)| *has_ended);
     let removal = scratch.remove(has_ended);
-    let (repository, rehearsals, _) = rehearsed?;
+    let (repository, mut rehearsals, _) = rehearsed?;
+    rehearsals.extend(missing.into_iter().map(|(_, job)| job));
     let ran_by = operator(args.by.as_ref());
     let mut drill = Drill {
         approved_by: args.approved_by.clone(),
@@ -121,8 +123,12 @@ fn place(args: &RunArgs, context: &Context) -> PathBuf {
     absolute(dir)
 }
 
-/// The snapshots and plans selected by the arguments.
-fn subjects(args: &RunArgs, context: &Context, repository: &Repository) -> Result<Vec<Subject>, Failure> {
+/// The snapshots and plans selected by the arguments, and the selected jobs that have no backup.
+fn subjects(
+    args: &RunArgs,
+    context: &Context,
+    repository: &Repository,
+) -> Result<(Vec<Subject>, Vec<Missing>), Failure> {
     let shelf = SnapshotList::read(repository.client(), repository.keyring())?;
     if let Some(damage) = shelf.damage(|_| true) {
         context.read_past(&damage);
@@ -138,6 +144,8 @@ fn subjects(args: &RunArgs, context: &Context, repository: &Repository) -> Resul
         let chosen = if args.random { all[number as usize] } else { snapshot };
         Subject::Snapshot(Box::new(chosen.clone()))
     };
+    let mut missing = undrilled(context, repository, &shelf)?;
+    missing.retain(|job| args.names.is_empty() || args.names.iter().any(|name| is_named(name, job)));
     let mut subjects = Vec::new();
     for name in &args.names {
         if Path::new(name).is_file() {
@@ -147,7 +155,7 @@ fn subjects(args: &RunArgs, context: &Context, repository: &Repository) -> Resul
         }
         let before = subjects.len();
         subjects.extend(newest.iter().filter(|one| is_meant(name, one)).map(|snapshot| own(snapshot)));
-        if subjects.len() == before {
+        if subjects.len() == before && !missing.iter().any(|job| is_named(name, job)) {
             let there: Vec<String> = newest.iter().map(|one| name_of(one)).collect();
             return Err(Failure::usage(format!("no job, host or plan file is called {name}"))
                 .hint(format!("there are snapshots of {}", there.join(", "))));
@@ -156,10 +164,10 @@ fn subjects(args: &RunArgs, context: &Context, repository: &Repository) -> Resul
     if args.names.is_empty() {
         subjects.extend(newest.iter().map(|snapshot| own(snapshot)));
     }
-    if subjects.is_empty() {
+    if subjects.is_empty() && newest.is_empty() {
         Err(Failure::usage("there are no snapshots yet, so there is nothing to rehearse"))
     } else {
-        Ok(subjects)
+        Ok((subjects, missing))
     }
 }
 

@@ -7,9 +7,9 @@ use crate::base::moment;
 use crate::base::time::Clock as _;
 use crate::cli::choosing::own_host;
 use crate::cli::commands::rescue::Args;
-use crate::cli::commands::rescue::missing::{Missing, missing};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
+use crate::cli::missing_jobs::{Missing, is_named, missing};
 use crate::drill::prepare::{is_meant, name_of};
 use crate::drill::rescues::Rescue;
 use crate::repo::choose::{SnapshotList, host_of};
@@ -111,10 +111,7 @@ fn missing_of(
     shelf: &SnapshotList,
 ) -> Result<Vec<Missing>, Failure> {
     let mut missing = missing(context, repository, shelf, None)?;
-    missing.retain(|(host, job)| {
-        names.is_empty()
-            || names.iter().any(|name| name == host || *name == job.name || job.job.as_ref() == Some(name))
-    });
+    missing.retain(|job| names.is_empty() || names.iter().any(|name| is_named(name, job)));
     Ok(missing)
 }
 

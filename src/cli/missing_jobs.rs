@@ -1,7 +1,8 @@
-//! Uses a lost host's published configuration to find jobs that have no backup.
+//! Uses a configuration, usually the one that a lost host has published, to find jobs that have no backup.
 
 use std::collections::BTreeMap;
 
+use crate::cli::choosing::own_host;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::published::CONFIGURATION;
@@ -13,6 +14,8 @@ use crate::repo::open::Repository;
 use crate::repo::snapshot::{Snapshot, host_for_key};
 use crate::runbook::library;
 use crate::text::escape;
+
+const NO_BACKUP: &str = "there is no backup of it";
 
 /// A host with a job that cannot be restored, and the finding that says so.
 pub type Missing = (String, Rehearsal);
@@ -41,13 +44,45 @@ pub fn missing(
             if !shelf.snapshots.iter().any(|one| one.job.as_ref() == Some(job) && is_its(one)) {
                 let why = match &settings.repository {
                     Some(other) => format!("no backup is here; its configuration sends it to {other}"),
-                    None => "there is no backup of it".to_owned(),
+                    None => NO_BACKUP.to_owned(),
                 };
                 missing.push((host.clone(), lacking(&host, job, &why)));
             }
         }
     }
     Ok(missing)
+}
+
+/// The jobs that a drill of `repository` should find there, but which have no backup. A machine without jobs
+/// of its own, such as a CI runner, goes by the published configurations.
+pub fn undrilled(
+    context: &Context,
+    repository: &Repository,
+    shelf: &SnapshotList,
+) -> Result<Vec<Missing>, Failure> {
+    let (settings, choice) = (context.settings()?, context.repository(None)?);
+    if settings.job.is_empty() {
+        let mut missing = missing(context, repository, shelf, None)?;
+        // A job that names a repository may be in another one, which has its own drill.
+        missing.retain(|(_, job)| job.findings.iter().all(|finding| finding.why == NO_BACKUP));
+        return Ok(missing);
+    }
+    let mut missing = Vec::new();
+    for (name, job) in &settings.job {
+        let its = settings.repository_of(job).and_then(|name| settings.repository.get(name));
+        let is_here = its.is_none_or(|its| its.url == choice.url);
+        if is_here && !shelf.snapshots.iter().any(|one| one.job.as_ref() == Some(name)) {
+            let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;
+            let why = format!("{NO_BACKUP}; run `lifeboat backup {}`", escape::shell(name));
+            missing.push((host.clone(), lacking(&host, name, &why)));
+        }
+    }
+    Ok(missing)
+}
+
+/// Whether `name` is the job, its host, or `HOST/JOB`.
+pub fn is_named(name: &str, (host, job): &Missing) -> bool {
+    name == host || name == job.name || job.job.as_deref() == Some(name)
 }
 
 /// The published configurations, by the host that published them.
