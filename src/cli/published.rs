@@ -18,11 +18,13 @@ use crate::repo::certificate::ANY_HOST;
 use crate::repo::open::Repository;
 use crate::runbook::{library, lint};
 use crate::sys::clock::SystemClock;
-use crate::sys::file::{atomic_write, read_bounded};
+use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
 
 /// The published name of a host's configuration, whatever the file is called.
 pub const CONFIGURATION: &str = "lifeboat.toml";
 pub const RUNBOOKS: &str = "runbooks";
+/// Marker file in the state directory; see [`mark_recovered`].
+pub const RECOVERED: &str = "recovered";
 /// Identifies plan files without parsing them, because even an invalid plan is worth publishing.
 const PLAN_SCHEMA: &str = "lifeboat.plan-file/";
 /// Maximum size of the local record of the last publication.
@@ -114,6 +116,13 @@ pub fn rpo(repository: &Repository, host: &str, job: &str) -> Option<Duration> {
     let found = library::fetch(repository.client(), repository.keyring(), &name, None).ok()?;
     let settings = check(&found.published.text).ok()?;
     settings.job.get(job)?.objectives.or(&settings.objectives).rpo
+}
+
+/// Records that this machine's configuration may come from a lost one, whose repositories exist somewhere.
+pub fn mark_recovered(context: &Context) -> Result<(), Failure> {
+    let state = context.state_dir()?;
+    create_private_dir(&state)?;
+    Ok(atomic_write(&state.join(RECOVERED), b"")?)
 }
 
 fn note(context: &Context) -> Result<PathBuf, Failure> {

@@ -104,6 +104,7 @@ fn a_lost_site_is_back_with_an_address_a_key_and_at_most_four_commands() {
     site.ok(&["config", "publish"]);
     let (www, mail) = (site.world.path("www"), site.world.path("mail"));
     let old_key = site.world.path("identity");
+    let old_url = format!("'{}'", site.world.path("repo").display());
     let new = site.lose();
 
     let run = new.run(&["bootstrap", "repo", "--identity", "identity", "--json"]);
@@ -133,7 +134,8 @@ fn a_lost_site_is_back_with_an_address_a_key_and_at_most_four_commands() {
     }
     for file in ["lifeboat.toml", "again.toml", "runbooks/one-host.toml"] {
         let read = |etc: &str| fs::read_to_string(new.path(etc).join("lifeboat").join(file)).unwrap();
-        assert_eq!(read(".config"), read("lost-config"), "{file}");
+        let moved = read("lost-config").replace(&old_url, &format!("{:?}", new.path("repo")));
+        assert_eq!(read(".config"), moved, "{file}");
     }
     let key = format!("{}: opens the repository main", old_key.display());
     assert_eq!(texts(&found["missing"]), [key.as_str(), "the variable CHAT_URL: for the channel chat"]);

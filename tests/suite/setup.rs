@@ -126,7 +126,8 @@ fn a_configuration_that_somebody_wrote_gets_its_key_and_repository_and_stays_as_
     let words = ["setup", "--new-passphrase-file", "kit.pass", "--yes"];
     let run = machine.run(&words);
     assert_eq!(run.status, Some(0), "{run:?}");
-    for step in ["make a key in", "make a repository at main", "back up data", "make the kit"] {
+    let place = format!("make a repository at {}", machine.path("repo").display());
+    for step in ["make a key in", &place, "on the same disk", "back up data", "make the kit"] {
         assert!(run.stderr.contains(step), "{step}: {run:?}");
     }
     assert_eq!(fs::read_to_string(machine.path(".config/lifeboat/lifeboat.toml")).unwrap(), text);
@@ -239,7 +240,11 @@ fn a_user_without_systemd_gets_a_kit_and_finishes_with_a_crontab() {
         setup=\"$user setup data --repo repo --kit kit.tar --key-inside --yes\"
         if $setup; then exit 1; fi; test -f kit.tar
         $setup --schedule never
-        $user schedule print --with cron > lines; $setup";
+        $user status | grep 'schedule print --with cron'
+        $user schedule print --with cron > lines; $setup
+        mkdir -p /run/systemd/system; $user schedule list | grep yes
+        $setup --schedule never 2>&1 | grep 'installed earlier'
+        $user schedule remove 2>&1 | grep 'crontab -e'";
     let run = without_scheduler(&machine(), script);
     assert_eq!(run.status, Some(0), "{run:?}");
 }
@@ -306,5 +311,32 @@ fn the_schedule_and_the_kit_get_the_s3_settings_of_the_shell() {
         sed -i s/owner/wrong/ .aws/credentials; setup 2>&1 | grep 'scheduled runs cannot open'"
     );
     let run = without_scheduler(&machine(), &script);
+    assert_eq!(run.status, Some(0), "{run:?}");
+}
+
+#[test]
+fn a_recovered_machine_backs_up_to_where_its_repository_is_now_and_never_to_a_new_one() {
+    let machine = machine();
+    assert_eq!(set_up(&machine, "repo").status, Some(0));
+    [".config", ".local"].iter().for_each(|dir| fs::remove_dir_all(machine.path(dir)).unwrap());
+    fs::rename(machine.path("repo"), machine.path("usb")).unwrap();
+    assert!(said(&machine, "bootstrap usb --passphrase-file kit.pass", 0).contains("backups now go to"));
+    let words = ["setup", "--yes", "--no-kit", "--passphrase-file", "kit.pass"];
+    fs::rename(machine.path("usb"), machine.path("unmounted")).unwrap();
+    let run = machine.run(&words);
+    assert!(run.status != Some(0) && run.stderr.contains("mount its disk"), "{run:?}");
+    fs::rename(machine.path("unmounted"), machine.path("usb")).unwrap();
+    said(&machine, &words.join(" "), 0);
+    assert_eq!(files_below(&machine.path("usb/snapshots")).len(), 2);
+    assert!(!machine.path("repo").exists());
+}
+
+#[test]
+fn the_key_in_the_environment_opens_a_repository_that_is_there() {
+    let machine = machine();
+    said(&machine, "init --repo repo --passphrase-file kit.pass", 0);
+    let mut command = machine.command(&["setup", "data", "--repo", "repo", "--schedule", "never", "--yes"]);
+    command.env("LIFEBOAT_PASSPHRASE_FILE", "kit.pass");
+    let run = crate::program::finish(command);
     assert_eq!(run.status, Some(0), "{run:?}");
 }

@@ -15,7 +15,7 @@ use crate::cli::choosing::{self, FilterArgs};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::global::opening_options;
-use crate::cli::published::{CONFIGURATION, RUNBOOKS};
+use crate::cli::published::{CONFIGURATION, RUNBOOKS, mark_recovered};
 use crate::cli::secrets::OtherKeys;
 use crate::cli::settings::model::Settings;
 use crate::cli::values::parse_host;
@@ -69,10 +69,7 @@ pub fn bring_back(args: &Args, kit: Option<&Path>, context: &Context) -> Command
         problems.push("no configuration was published (`lifeboat config publish`)".to_owned());
     }
     let mut files = fetch(host.as_deref(), &path, &repository, &mut problems)?;
-    if let (Some(kit), Some((_, text))) = (kit, files.iter_mut().find(|(file, _)| *file == path)) {
-        key::name(text, (&url, kit), &path, &context.environment);
-    }
-    write(&files, args.force)?;
+    install(&mut files, (&url, kit), &path, args.force, context)?;
     let mut settings = Settings::default();
     if files.iter().any(|(file, _)| *file == path) {
         match settings::load(&path, &context.environment) {
@@ -181,6 +178,24 @@ fn fetch(
         }
     }
     Ok(files)
+}
+
+/// Writes `files`, with the configuration at `path` pointed at the repository that was opened.
+fn install(
+    files: &mut [(PathBuf, String)],
+    (url, kit): (&str, Option<&Path>),
+    path: &Path,
+    force: bool,
+    context: &Context,
+) -> Result<(), Failure> {
+    let Some((_, text)) = files.iter_mut().find(|(file, _)| file == path) else { return write(files, force) };
+    let moved = key::name(text, (url, kit), path, &context.environment);
+    write(files, force)?;
+    if let Some(old) = moved {
+        let (old, new, path) = (escape::text(&old), escape::text(url), escape::path(path));
+        context.output.note(&format!("backups now go to {new} instead of {old}; see `url` in {path}"));
+    }
+    mark_recovered(context)
 }
 
 /// Writes all files, or none if an existing one differs.

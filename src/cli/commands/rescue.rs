@@ -9,7 +9,7 @@ mod damaged;
 mod room;
 mod show;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
@@ -19,6 +19,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
 use crate::cli::opening;
+use crate::cli::published::mark_recovered;
 use crate::drill::record::Drill;
 use crate::drill::rescues::unfinished;
 use crate::sys::clock::SystemClock;
@@ -45,7 +46,8 @@ Examples:
 /// without changing anything.
 ///
 /// Onto `/`, a running system, packages, accounts and units come first, and the system keeps what is its own,
-/// such as /boot and /etc/fstab. Where something that exists would change, the machine's name is asked for.
+/// such as /boot, /etc/fstab and /usr outside /usr/local; the report names these paths. Where something that
+/// exists would change, the machine's name is asked for.
 ///
 /// After an interruption, the same command continues. It compares everything again, rows of databases
 /// included, and restores what is missing or differs by then. A database that an earlier rescue has restored
@@ -137,6 +139,9 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
     if args.dry_run {
         context.output.note("nothing was done");
         return Ok(None);
+    }
+    if asked.target == Path::new("/") {
+        mark_recovered(context)?;
     }
     let confirmed: Vec<String> = args.confirm.iter().cloned().collect();
     let mut drill = carry::carry_out(&mut rescue, (hosts, is_new), &confirmed, context, &indexed)?;

@@ -23,7 +23,8 @@ use crate::cli::asking::answer;
 use crate::cli::choosing::own_host;
 use crate::cli::commands::bootstrap::destination;
 use crate::cli::commands::kit::KeyArgs;
-use crate::cli::commands::setup::answers::{Answers, NEVER, refuse_changes};
+use crate::cli::commands::schedule;
+use crate::cli::commands::setup::answers::{Answers, NEVER, refuse_changes, source_beside};
 use crate::cli::commands::setup::steps::{Step, Work, missing};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -99,7 +100,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         expect_writable(&configured())?;
         expect_unattended(args, &configured())?;
         context.output.note(&format!("nothing is missing, nothing was changed: {}", escape::path(&path)));
-    } else if is_agreed(args, answers.as_ref(), &steps, context)? {
+    } else if is_agreed(args, answers.as_ref(), &steps, &configured())? {
         let passphrase = kit_passphrase(args, &steps)?;
         is_whole = work_through(&steps, passphrase.as_ref(), &configured)?;
         expect_unattended(args, &configured())?;
@@ -111,7 +112,11 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         return Err(Failure::new(ErrorKind::Failed, "not confirmed; nothing was changed"));
     }
     if args.schedule.as_deref() == Some(NEVER) {
-        context.output.note("No schedule was installed, as you asked.");
+        context.output.note(if schedule::has_any(&configured()) {
+            "The schedule that was installed earlier is still there; `lifeboat schedule remove` ends it."
+        } else {
+            "No schedule was installed, as you asked."
+        });
     }
     if context.output.json {
         let done: Vec<&str> = steps.iter().map(|step| step.what.as_str()).collect();
@@ -174,7 +179,14 @@ fn is_agreed(
     text.push_str("To do:\n");
     steps.iter().for_each(|step| text.push_str(&format!("  - {}\n", escape::text(&step.what))));
     context.output.note(text.trim_end());
-    if let Some(source) = answers.and_then(Answers::source_beside_repository) {
+    let settings = context.settings()?;
+    let beside_new = |step: &Step| {
+        let Work::Repository(name, _) = &step.work else { return None };
+        let jobs = settings.job.values().filter(|job| settings.repository_of(job) == Some(name.as_str()));
+        source_beside(&settings.repository.get(name)?.url, jobs.flat_map(|job| &job.sources))
+    };
+    let beside = answers.and_then(Answers::source_beside_repository);
+    if let Some(source) = beside.or_else(|| steps.iter().find_map(beside_new)) {
         context.output.warning(&format!(
             "the repository is on the same disk as {}: if that disk fails, the backups are lost too",
             escape::path(source)

@@ -1,4 +1,4 @@
-//! Points a lost machine's configuration at a passphrase file on this machine.
+//! Points a lost machine's configuration at the repository's new place, and at a kit's passphrase file.
 
 use std::ops::Range;
 use std::path::Path;
@@ -12,37 +12,49 @@ use crate::store::directory_of;
 use crate::sys::file::absolute;
 
 /// Edits `text`, the configuration to be written to `path`, to open the repository at `url` with the
-/// passphrase in `file`. Does nothing if it is unclear which configured repository `url` refers to.
-pub fn name(text: &mut String, (url, file): (&str, &Path), path: &Path, environment: &Environment) {
+/// passphrase in `file`, if given. Does nothing if it is unclear which configured repository `url` refers to.
+/// Returns the repository's old address if it has moved.
+pub fn name(
+    text: &mut String,
+    (url, file): (&str, Option<&Path>),
+    path: &Path,
+    environment: &Environment,
+) -> Option<String> {
     let url = directory_of(url).map_or(url.to_owned(), |path| absolute(&path).to_string_lossy().into_owned());
-    let file = absolute(file);
+    let file = file.map(absolute);
     let read = |text: &str| settings::parse(text, path, environment).ok();
-    let Some((name, is_there)) = read(text).and_then(|settings| repository_at(&url, &settings)) else {
-        return;
-    };
+    let before = read(text)?;
+    let (name, is_there) = repository_at(&url, &before)?;
+    // Without a kit, the repository that was opened may be any of several.
+    if file.is_none() && before.repository.len() > 1 {
+        return None;
+    }
     let moved = (!is_there).then_some(url.as_str());
     // A TOML key is either on its own line or in an inline table, so try both separators.
     for separator in ["\n", ", "] {
-        let Some(changed) = change(text, &name, moved, &file.to_string_lossy(), separator) else { return };
+        let changed = change(text, &name, moved, file.as_deref(), separator)?;
         let opens = read(&changed).is_some_and(|settings| {
             let is_named =
-                |it: &settings::repository::RepositorySettings| it.passphrase_file == Some(file.clone());
+                |it: &settings::repository::RepositorySettings| file.is_none() || it.passphrase_file == file;
             settings.repository.get(&name).is_some_and(is_named)
                 && repository_at(&url, &settings) == Some((name.clone(), true))
         });
         if opens {
             *text = changed;
-            return;
+            return moved.map(|_| before.repository[&name].url.clone());
         }
     }
+    None
 }
 
 /// The name of the repository at `url`, and whether the URL matched. Without a match, the default or only
 /// repository is assumed to have moved.
 fn repository_at(url: &str, settings: &Settings) -> Option<(String, bool)> {
     let all = &settings.repository;
+    // An address that was typed without its options is still the same place.
+    let is_it = |own: &str| own == url || own.split('?').next().map(Path::new) == Some(Path::new(url));
     let there =
-        all.iter().find(|(_, one)| one.url == url || one.replica.iter().any(|replica| replica.url == url));
+        all.iter().find(|(_, one)| is_it(&one.url) || one.replica.iter().any(|replica| is_it(&replica.url)));
     if let Some((name, _)) = there {
         return Some((name.clone(), true));
     }
@@ -50,20 +62,30 @@ fn repository_at(url: &str, settings: &Settings) -> Option<(String, bool)> {
     Some((settings.defaults.repository.as_ref().or_else(only)?.clone(), false))
 }
 
-/// Returns `text` with `passphrase_file` (and `url`, if `moved`) set for the repository `name`.
-fn change(text: &str, name: &str, moved: Option<&str>, file: &str, separator: &str) -> Option<String> {
+/// Returns `text` with the repository `name` changed: `passphrase_file` to `file`, and `url` to `moved`.
+fn change(
+    text: &str,
+    name: &str,
+    moved: Option<&str>,
+    file: Option<&Path>,
+    separator: &str,
+) -> Option<String> {
     // A JSON string is also a valid TOML string.
     let quoted = |value: &str| serde_json::to_string(value).ok();
     let document = DeTable::parse(text).ok()?;
     let table =
         document.get_ref().get("repository")?.get_ref().as_table()?.get(name)?.get_ref().as_table()?;
     let (url_key, url) = table.get_key_value("url")?;
-    let line = format!("passphrase_file = {}", quoted(file)?);
-    let before = ["passphrase_file", "passphrase_command"].iter().find_map(|key| table.get_key_value(*key));
-    let mut changes: Vec<(Range<usize>, String)> = vec![match before {
-        Some((key, value)) => (key.span().start..value.span().end, line),
-        None => (url_key.span().start..url_key.span().start, line + separator),
-    }];
+    let mut changes: Vec<(Range<usize>, String)> = Vec::new();
+    if let Some(file) = file {
+        let line = format!("passphrase_file = {}", quoted(&file.to_string_lossy())?);
+        let before =
+            ["passphrase_file", "passphrase_command"].iter().find_map(|key| table.get_key_value(*key));
+        changes.push(match before {
+            Some((key, value)) => (key.span().start..value.span().end, line),
+            None => (url_key.span().start..url_key.span().start, line + separator),
+        });
+    }
     if let Some(moved) = moved {
         changes.push((url.span(), quoted(moved)?));
     }
@@ -81,7 +103,12 @@ mod tests {
     fn named(text: &str, url: &str) -> String {
         let mut text = text.to_owned();
         let environment = Environment::new(std::iter::empty());
-        name(&mut text, (url, Path::new("/kit/passphrase")), Path::new("/etc/lifeboat.toml"), &environment);
+        name(
+            &mut text,
+            (url, Some(Path::new("/kit/passphrase"))),
+            Path::new("/etc/lifeboat.toml"),
+            &environment,
+        );
         text
     }
 
@@ -92,6 +119,12 @@ mod tests {
         let line = "passphrase_file = \"/kit/passphrase\"\n";
         assert_eq!(named(text, "/a"), text.replace("url = '/a'", &format!("{line}url = '/a'")));
         assert_eq!(named(text, "/elsewhere"), text, "it may be either");
+    }
+
+    #[test]
+    fn an_address_without_its_options_has_not_moved() {
+        let text = "[repository.a]\nurl = 's3://bucket/a?region=eu-west-1'\n";
+        assert!(named(text, "s3://bucket/a/").ends_with("url = 's3://bucket/a?region=eu-west-1'\n"));
     }
 
     #[test]

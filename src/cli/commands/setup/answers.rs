@@ -137,9 +137,14 @@ impl Answers {
             Ok(typed.to_owned())
         })?;
         let global = &context.global;
-        let key = match (global.identity.first(), &global.passphrase_file) {
-            (Some(file), _) => OwnKey::Identity(absolute(file.clone())),
-            (None, Some(file)) => OwnKey::Passphrase(absolute(file.clone())),
+        let variable = |name| context.environment.path(name);
+        let given = match (global.identity.first().cloned(), global.passphrase_file.clone()) {
+            (None, None) => (variable("LIFEBOAT_IDENTITY_FILE"), variable("LIFEBOAT_PASSPHRASE_FILE")),
+            options => options,
+        };
+        let key = match given {
+            (Some(file), _) => OwnKey::Identity(absolute(file)),
+            (None, Some(file)) => OwnKey::Passphrase(absolute(file)),
             (None, None) => OwnKey::Identity(absolute(path.with_file_name("lifeboat.key"))),
         };
         Ok(Self { path: path.to_owned(), url, key, sources, told, schedule })
@@ -147,9 +152,7 @@ impl Answers {
 
     /// A source on the same file system as the repository, if there is one.
     pub fn source_beside_repository(&self) -> Option<&PathBuf> {
-        let device = |path: &Path| path.ancestors().find_map(|path| Some(path.metadata().ok()?.dev()));
-        let repository = device(&directory_of(&self.url)?)?;
-        self.sources.iter().find(|source| device(source) == Some(repository))
+        source_beside(&self.url, self.sources.iter())
     }
 
     pub fn tells_somebody(&self) -> bool {
@@ -224,6 +227,13 @@ impl Answers {
         }
         text
     }
+}
+
+/// One of `sources` that is on the same file system as the repository at `url`.
+pub fn source_beside<'a>(url: &str, mut sources: impl Iterator<Item = &'a PathBuf>) -> Option<&'a PathBuf> {
+    let device = |path: &Path| path.ancestors().find_map(|path| Some(path.metadata().ok()?.dev()));
+    let repository = device(&directory_of(url)?)?;
+    sources.find(|source| device(source) == Some(repository))
 }
 
 /// The webhook's secret file and its new contents, if the file is missing and --tell gives a URL.

@@ -5,12 +5,14 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
+use crate::cli::commands::bootstrap::destination;
 use crate::cli::commands::schedule;
 use crate::cli::commands::setup::answers::{Answers, MARK, NEVER, OwnKey, replacement_hook};
 use crate::cli::commands::setup::{Args, bucket, compare, expect_secrets, key, kit, replacement};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::opening;
+use crate::cli::published::RECOVERED;
 use crate::cli::secrets::OtherKeys;
 use crate::cli::settings::repository::RepositorySettings;
 use crate::crypto::x25519::Identity;
@@ -136,6 +138,16 @@ fn configured(name: &str, repository: &RepositorySettings, context: &Context) ->
     if repository.fingerprint.is_some() || has_repository(name, context)? {
         return Ok(Vec::new());
     }
+    if context.state_dir()?.join(RECOVERED).exists() {
+        let is_used = key::in_use(context.settings()?).any(|(used, _)| used == name);
+        let (url, path) = (escape::shell(&repository.url), escape::path(destination(context)?));
+        let text = format!("the repository {name} of the recovered machine is not at {url}");
+        let failure = Failure::new(ErrorKind::NoRepository, text).hint(format!(
+            "mount its disk, or correct its `url` in {path}\n\
+             or, to start again with an empty one: lifeboat init --repo {url}"
+        ));
+        return if is_used { Err(failure) } else { Ok(Vec::new()) };
+    }
     let identity = repository.identity_file.first().cloned().map(OwnKey::Identity);
     let key = identity.or_else(|| repository.passphrase_file.clone().map(OwnKey::Passphrase));
     if key.is_none() && repository.passphrase_command.is_none() {
@@ -158,8 +170,9 @@ fn foundation(url: &str, key: Option<&OwnKey>, context: &Context) -> Result<Vec<
         what: format!("make a key in {}", escape::path(path)),
         work: Work::Key(path.clone()),
     });
+    let place = context.settings()?.repository.get(url).map_or(url, |named| &named.url);
     let new_repository = (!has_repository).then(|| Step {
-        what: format!("make a repository at {url}"),
+        what: format!("make a repository at {place}"),
         work: Work::Repository(url.to_owned(), key.cloned()),
     });
     Ok(new_key.into_iter().chain(new_repository).collect())
