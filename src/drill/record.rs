@@ -65,6 +65,9 @@ pub struct Rehearsal {
     /// Databases left untouched because they have been used since an earlier rescue restored them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub in_use: Vec<String>,
+    /// Paths of the snapshots that a rescue did not restore, because the target's system keeps its own.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub not_restored: Vec<String>,
     /// The age of the newest data when the drill began.
     pub rpo_seconds: u64,
     pub rpo_wanted_seconds: Option<u64>,

@@ -193,7 +193,10 @@ pub fn note(part: &Part<'_>, compared: Compared, rehearsal: &mut Rehearsal) {
     for (verdict, found) in [(Verdict::Damage, compared.different), (Verdict::Partial, compared.incomplete)] {
         rehearsal.more_findings += found.count - found.named.len() as u64;
         for (path, why) in found.named {
-            rehearsal.find(verdict, FILES, path, why);
+            // A missing disk is listed by the snapshot, and found again by the comparison.
+            if !rehearsal.findings.iter().any(|known| known.verdict == verdict && known.what == path) {
+                rehearsal.find(verdict, FILES, path, why);
+            }
         }
     }
 }

@@ -1,6 +1,7 @@
 //! The human-readable report of a drill, stating what was proved and what was not. `text::report` defines the
 //! layout. There is also a JUnit form, for tools that display test results.
 
+use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use crate::base::time::Timestamp;
@@ -60,6 +61,11 @@ pub fn summary(drill: &Drill) -> String {
         0 => format!("{jobs} restored, and everything compared matches"),
         count => format!("NOT everything was restored: {count} of {jobs} failed: {}", short.join(", ")),
     };
+    let kept: BTreeSet<&str> = all.iter().flat_map(|one| &one.not_restored).map(String::as_str).collect();
+    let kept = match Vec::from_iter(kept).join(", ") {
+        paths if paths.is_empty() => paths,
+        paths => format!(" NOT restored, because the installed system keeps its own: {paths}."),
+    };
     let sum = |of: fn(&Rehearsal) -> u64| all.iter().map(of).sum::<u64>();
     let oldest = all.iter().map(|one| one.rpo_seconds).max().unwrap_or_default();
     let rows = match sum(|one| one.compared.rows) {
@@ -67,7 +73,7 @@ pub fn summary(drill: &Drill) -> String {
         rows => format!(" ({} counted in servers)", counted(rows, "row", "rows")),
     };
     format!(
-        "{back}. Compared: {}, {}, {}{rows}. The oldest data is {} old. Not compared: {}.",
+        "{back}.{kept} Compared: {}, {}, {}{rows}. The oldest data is {} old. Not compared: {}.",
         counted(sum(|one| one.compared.files), "file", "files"),
         format::size(sum(|one| one.compared.bytes)),
         counted(sum(|one| one.compared.databases), "database dump", "database dumps"),

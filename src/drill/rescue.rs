@@ -11,6 +11,7 @@
 
 pub mod file;
 pub mod jobs;
+mod kept;
 mod older;
 mod servers;
 mod unchanged;
@@ -74,13 +75,14 @@ pub fn prepare(
     jobs: &[Job<'_>],
     root: &Path,
 ) -> Result<Host, DrillError> {
-    let begun: Vec<Rehearsal> = jobs.iter().map(|job| begun(job, root, context)).collect();
+    let begun: Vec<Rehearsal> = jobs.iter().map(|job| begun(job, root, context)).collect::<Result<_, _>>()?;
     let parts: Vec<(bool, &Snapshot)> = jobs
         .iter()
         .flat_map(|job| job.parts.iter().map(|part| (part.id == job.newest.id, part)))
         .filter(|(_, part)| !components(part, "").is_empty())
         .collect();
-    let mut making = HostInput { rescue, name, root, parts, left: BTreeSet::new() };
+    let gaps = jobs.iter().flat_map(|job| job.gaps.iter().cloned()).collect();
+    let mut making = HostInput { rescue, name, root, parts, gaps, left: BTreeSet::new() };
     let mut found = begun.clone();
     let mut plan = making.plan(context, &[], &[], &mut found)?;
     let snapshots = making.parts.iter().map(|(_, part)| *part).collect();
@@ -125,6 +127,8 @@ struct HostInput<'a> {
     root: &'a Path,
     /// Pairs of (is the job's newest, snapshot trimmed to the parts to restore).
     parts: Vec<(bool, &'a Snapshot)>,
+    /// Empty mount points of disks that a snapshot lacks.
+    gaps: Vec<Lost>,
     /// Dumps that are skipped because their databases are in use.
     left: BTreeSet<Loading>,
 }
@@ -152,7 +156,7 @@ impl HostInput<'_> {
         let has_accounts =
             |part: &Snapshot| origin_of(part).is_ok_and(|origin| has_accounts(&source, &origin, None));
         let brings_accounts = parts.iter().any(|(_, part)| has_accounts(part));
-        let (parts, spared) = (&parts[..], &spared[..]);
+        let (parts, spared, lost) = (&parts[..], &spared[..], &[lost, &self.gaps].concat());
         let context_of_file = file::Context { rescue, host, root, parts, spared, lost, brings_accounts };
         let (text, mut file) = file::write(&context_of_file)?;
         file.component.retain(|_, component| {
@@ -165,7 +169,7 @@ impl HostInput<'_> {
     }
 }
 
-fn begun(job: &Job<'_>, root: &Path, context: &Context<'_>) -> Rehearsal {
+fn begun(job: &Job<'_>, root: &Path, context: &Context<'_>) -> Result<Rehearsal, DrillError> {
     let mut rehearsal = job.begun();
     rehearsal.target = root.display().to_string();
     rehearsal.rpo_seconds = age(&rehearsal, context.clock.now());
@@ -175,8 +179,11 @@ fn begun(job: &Job<'_>, root: &Path, context: &Context<'_>) -> Rehearsal {
                 .into(),
         );
     }
+    for part in job.parts.iter().filter(|_| file::has_system(root)) {
+        rehearsal.not_restored.extend(kept::paths(&reading(context.indexed, context.interrupt), part)?);
+    }
     rehearsal.not_compared.push(NEVER_COMPARED.into());
-    rehearsal
+    Ok(rehearsal)
 }
 
 /// The suffix for a snapshot's component names.

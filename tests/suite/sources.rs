@@ -365,6 +365,22 @@ fn a_disk_that_is_too_full_for_repacking_is_still_pruned() {
 }
 
 #[test]
+fn a_rescue_takes_each_missing_disk_from_the_last_snapshot_that_has_it() {
+    let world = World::new();
+    let script = "mkdir -p s/nest m; echo own > s/own
+        for disk in s/nest m; do mount -t tmpfs none $disk; echo $disk > $disk/file; done
+        $LB backup s m; umount s/nest; echo later > m/file; $LB backup s m || umount m
+        $LB backup s m || $LB backup s m || echo new > s/own; $LB backup s m || true
+        $LB rescue --target a >&2; (cd a$PWD; cat s/own s/nest/file m/file)
+        $LB drill --dir . --json | grep -o 'what.:.[^,]*/nest' | wc -l
+        echo log > s/nest/log; $LB backup s m || $LB rescue --target b >&2 || echo mixed $?
+        cd b$PWD; cat s/nest/file s/nest/log";
+    let Some(run) = among_mounts(&world, script) else { return };
+    let words: Vec<&str> = run.stdout.split_whitespace().collect();
+    assert_eq!(words.join(" "), "new s/nest later 1 mixed 3 s/nest log", "{run:?}");
+}
+
+#[test]
 fn backups_that_lack_a_source_or_a_disk_do_not_meet_the_objective() {
     let world = World::new();
     let config = "[repository.main]\nurl = 'repo'\n[job.j]\nsources = ['s', 'm']\n[objectives]\nrpo = '3s'\n";
@@ -387,4 +403,25 @@ fn a_rescue_and_a_drill_need_no_sysfs() {
         $LB rescue --target new; $LB drill --dir .";
     let Some(run) = among_mounts(&world, script) else { return };
     assert_eq!(run.status, Some(0), "{run:?}");
+}
+
+#[test]
+fn a_rescue_onto_a_system_names_what_it_leaves_out_and_how_to_get_it() {
+    let world = World::new();
+    let script = "mkdir -p new/etc; touch new/etc/os-release; mkdir old; cd old
+        mkdir -p library usr/local usr/share/html etc/groupware host proc dev
+        for dir in library usr/local usr/share/html etc/groupware; do echo $dir > $dir/file; done
+        mount --rbind / host; mount --rbind /proc proc; mount --rbind /dev dev
+        for dir in lib lib64; do ln -s host/$dir $dir; done
+        back_up() {
+            LIFEBOAT_REPO=/host$LIFEBOAT_REPO LIFEBOAT_IDENTITY_FILE=/host$LIFEBOAT_IDENTITY_FILE \\
+                chroot . /host$LB backup / --exclude /host --exclude /proc --exclude /dev --exclude /tmp
+        }
+        mkdir boot; mount -t tmpfs none boot; touch boot/kernel; back_up; umount boot; back_up || true
+        cd ..; $LB rescue --target new --confirm $(uname -n) > report 2> advice
+        tr -s ' \\n' ' ' < report | grep 'NOT restored, [a-z ]*: /usr/share[.]' >&2
+        test ! -e new/boot/kernel; $LB $(sed -n 's/^  lifeboat //p' advice) >&2
+        cd new; cat library/file usr/local/file etc/groupware/file var/tmp/not-restored/usr/share/html/file";
+    let Some(run) = among_mounts(&world, script) else { return };
+    assert_eq!(run.stdout, "library\nusr/local\netc/groupware\nusr/share/html\n", "{run:?}");
 }

@@ -163,7 +163,7 @@ fn is_of(name: &str, suffix: &str) -> bool {
 }
 
 /// Patterns of files that are left alone on a running system, except those that the job names itself.
-fn kept_here(sources: &[String]) -> Vec<String> {
+pub fn kept_here(sources: &[String]) -> Vec<String> {
     let is_named = |pattern: &str| {
         // The patterns are built in, so they are valid.
         let rule = Patterns::new(&[pattern.to_owned()]).unwrap_or_default();

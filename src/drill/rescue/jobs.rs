@@ -3,12 +3,18 @@
 //! snapshot.
 
 use std::collections::BTreeMap;
+use std::path::Path;
 use std::slice;
 
 use crate::base::time::Timestamp;
-use crate::drill::prepare::{FILES, name_of, note_incomplete, of_nothing};
+use crate::browse::reading::Reading;
+use crate::drill::prepare::{FILES, components, name_of, note_incomplete, of_nothing};
 use crate::drill::record::{Rehearsal, Tested, Verdict};
-use crate::repo::attachment::{Attachment, KIND_DATABASE};
+use crate::drill::rescue::file::kept_here;
+use crate::drill::rescue::servers::inside;
+use crate::filter::Patterns;
+use crate::plan::forecast::Lost;
+use crate::repo::attachment::{Attachment, KIND_DATABASE, KIND_SYSTEM};
 use crate::repo::choose::{SnapshotList, series};
 use crate::repo::snapshot::Snapshot;
 use crate::text::format;
@@ -23,8 +29,12 @@ pub struct Job<'a> {
     pub parts: Vec<Snapshot>,
     /// All earlier snapshots, newest first.
     pub older: Vec<&'a Snapshot>,
+    /// Empty mount points below the sources of `parts`, which are not restored from those snapshots.
+    pub gaps: Vec<Lost>,
     /// Sources and dumps that no snapshot has, with the reason.
     lost: Vec<MissingSource>,
+    /// Missing disks that are not restored because an installed system keeps its own files there.
+    spared: Vec<String>,
     /// Dumps that are skipped because they would overwrite another dump's databases.
     clashes: Vec<MissingSource>,
 }
@@ -33,8 +43,8 @@ pub struct Job<'a> {
 type MissingSource = (String, String);
 
 /// All jobs of all hosts.
-pub fn jobs(shelf: &SnapshotList, now: Timestamp) -> Vec<Job<'_>> {
-    shelf.newest_of_each(now).into_iter().map(|newest| Job::of(newest, shelf)).collect()
+pub fn jobs<'a>(shelf: &'a SnapshotList, reading: &Reading<'_>, now: Timestamp) -> Vec<Job<'a>> {
+    shelf.newest_of_each(now).into_iter().map(|newest| Job::of(newest, shelf, reading)).collect()
 }
 
 /// Skips a dump if an earlier one in `jobs` loads a database of the same name into the same server.
@@ -75,28 +85,68 @@ fn places(dump: &Attachment) -> Vec<Vec<String>> {
 }
 
 impl<'a> Job<'a> {
-    fn of(newest: &'a Snapshot, shelf: &'a SnapshotList) -> Self {
-        let sources = newest.missing.iter().map(|path| (path.clone(), "it was not there".to_owned()));
+    fn of(newest: &'a Snapshot, shelf: &'a SnapshotList, reading: &Reading<'_>) -> Self {
+        // Damage is reported when the snapshot is restored.
+        let is_bare = |one: &Snapshot, path: &str| inside(reading, one, path).is_ok_and(|all| all.is_empty());
+        let absent = |path: &String| (path.clone(), "it was not there".to_owned());
         let dumps = newest.attachments.iter().filter_map(|one| Some((one.name.clone(), one.fault.clone()?)));
-        let mut lost: Vec<MissingSource> = sources.chain(dumps).collect();
+        let mut lost: Vec<MissingSource> = newest.missing.iter().map(absent).chain(dumps).collect();
         let mut own = newest.clone();
         own.attachments.retain(|one| one.fault.is_none());
         let mut parts = vec![own];
         let own = shelf.snapshots.iter().rev().filter(|other| series(other) == series(newest));
         let older: Vec<&Snapshot> = own.skip_while(|other| other.id != newest.id).skip(1).collect();
         for &other in &older {
-            let lacks = |what: &String| lost.iter().any(|(name, _)| name == what);
+            // A snapshot from before a disk was added has no files at its mount point.
+            let has = |path: &&String| {
+                !is_within(path, &other.missing)
+                    && (other.sources.contains(path)
+                        || is_within(path, &other.sources) && !is_bare(other, path))
+            };
             let mut part = other.clone();
-            part.sources.retain(lacks);
-            part.attachments.retain(|one| one.fault.is_none() && lacks(&one.name));
-            let has = |name: &String| pieces(&part).any(|piece| piece == name);
-            lost.retain(|(name, _)| !has(name));
+            part.sources = lost.iter().map(|(name, _)| name).filter(has).cloned().collect();
+            part.attachments
+                .retain(|one| one.fault.is_none() && lost.iter().any(|(name, _)| *name == one.name));
+            lost.retain(|(name, _)| pieces(&part).all(|piece| piece != name));
+            lost.extend(other.missing.iter().filter(|path| is_within(path, &part.sources)).map(absent));
+            lost.sort();
+            lost.dedup();
             if pieces(&part).next().is_some() {
                 parts.push(part);
             }
         }
+        // Files that were written in the place of a missing disk may be newer, so they are restored too.
+        let mut gaps = Vec::new();
+        for part in &mut parts {
+            let bare: Vec<String> = part.missing.iter().filter(|path| is_bare(part, path)).cloned().collect();
+            part.sources.retain(|source| !bare.contains(source));
+            let below = bare.into_iter().filter(|path| is_within(path, &part.sources));
+            gaps.extend(below.map(|path| (part.id, path)));
+        }
+        // If nothing is restored from the newest snapshot, the next one supplies packages and accounts.
+        if let [own, next, ..] = &mut parts[..]
+            && components(own, "").is_empty()
+        {
+            let whole = older.iter().filter(|one| one.id == next.id).flat_map(|one| &one.attachments);
+            next.attachments
+                .extend(whole.filter(|one| one.kind == KIND_SYSTEM && one.fault.is_none()).cloned());
+        }
         parts.reverse();
-        Self { newest, parts, older, lost, clashes: Vec::new() }
+        Self { newest, parts, older, gaps, lost, spared: Vec::new(), clashes: Vec::new() }
+    }
+
+    /// Takes no missing disk from an earlier snapshot if an installed system keeps its own files there, as in
+    /// /boot. As a source of that snapshot's part, the disk would count as named by the job.
+    pub fn spare_system(&mut self) {
+        // The patterns are built in, so they are valid.
+        let rule = Patterns::new(&kept_here(&self.newest.sources)).unwrap_or_default();
+        let is_kept = |path: &String| {
+            is_within(path, &self.newest.sources) && rule.covers(format!("{path}/any").as_bytes(), 0, false)
+        };
+        for part in self.parts.iter_mut().filter(|part| part.id != self.newest.id) {
+            self.spared.extend(part.sources.extract_if(.., |path| is_kept(path)));
+        }
+        self.parts.retain(|part| part.id == self.newest.id || pieces(part).next().is_some());
     }
 
     /// The result of the job before anything is restored.
@@ -110,6 +160,10 @@ impl<'a> Job<'a> {
             rehearsal.not_compared.push(format!(
                 "changes to {what} since {time}: the newest snapshot, {newest}, has no complete copy"
             ));
+        }
+        for path in &self.spared {
+            let why = "the newest snapshot lacks it, and the installed system keeps its own";
+            rehearsal.not_compared.push(format!("{path}, which was not restored: {why}"));
         }
         for (what, why) in &self.lost {
             rehearsal.find(Verdict::Partial, FILES, what, format!("no snapshot has a complete copy: {why}"));
@@ -129,4 +183,9 @@ impl<'a> Job<'a> {
 
 fn pieces(part: &Snapshot) -> impl Iterator<Item = &String> {
     part.sources.iter().chain(part.attachments.iter().map(|one| &one.name))
+}
+
+/// Whether `path` is one of `directories`, or below one.
+fn is_within(path: &str, directories: &[String]) -> bool {
+    directories.iter().any(|directory| Path::new(path).starts_with(directory))
 }

@@ -37,7 +37,7 @@ pub fn directories(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<Vec<Str
 }
 
 /// The path and kind of each entry in `dir`; empty if `dir` does not exist.
-fn inside(
+pub fn inside(
     reading: &Reading<'_>,
     snapshot: &Snapshot,
     dir: &str,

@@ -132,7 +132,7 @@ pub fn prepare(
     let damaged = damaged::leave(asked, context, indexed)?;
     // Machines that share a host name are restored separately, because their paths may collide.
     let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
-    for job in jobs(&asked.shelf, SystemClock.now()) {
+    for job in jobs(&asked.shelf, &reading(indexed, context.interrupt()?), SystemClock.now()) {
         if asked.names.is_empty() || asked.names.iter().any(|name| is_meant(name, job.newest)) {
             by_host.entry(host_of(job.newest)).or_default().push(job);
         }
@@ -140,8 +140,11 @@ pub fn prepare(
     keep_apart(by_host.values_mut().flatten());
     let is_alone = by_host.len() == 1;
     let mut hosts = within(context, indexed, |preparing| {
-        let prepare = |(name, jobs): (String, Vec<Job<'_>>)| {
+        let prepare = |(name, mut jobs): (String, Vec<Job<'_>>)| {
             let root = if is_alone { asked.target.clone() } else { asked.target.join(host_for_key(&name)) };
+            if rescue::file::has_system(&root) {
+                jobs.iter_mut().for_each(Job::spare_system);
+            }
             match rescue::prepare(preparing, rescue, &name, &jobs, &root) {
                 // Damage to one host does not stop the others from being restored.
                 Err(error) if error.kind() == ErrorKind::Damage => {

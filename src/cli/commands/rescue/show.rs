@@ -43,6 +43,8 @@ const SEARCHED_MAX: usize = 50;
 const PATTERNS_MAX: usize = 5;
 /// Files above this size are not test-read before a snapshot is suggested for them.
 const READ_MAX_BYTES: u64 = 64 << 20;
+/// The suggested directory for the paths that an installed system keeps.
+const ASIDE: &str = "/var/tmp/not-restored";
 
 /// The space needed by all plans combined, and the space available, per destination.
 pub fn space(plans: &[&Plan]) -> Vec<Space> {
@@ -155,7 +157,7 @@ pub fn next(
 ) -> Result<(), Failure> {
     let interrupt = context.interrupt()?;
     let reading = Reading { repository: indexed, monitor: &Silent, interrupt, threads: 1 };
-    let mut files: BTreeMap<(String, &str), Vec<String>> = BTreeMap::new();
+    let mut files: BTreeMap<(String, &str), BTreeSet<String>> = BTreeMap::new();
     let (mut servers, mut databases) = (BTreeSet::new(), BTreeSet::new());
     for job in &drill.rehearsals {
         for finding in job.findings.iter().filter(|finding| finding.verdict >= Verdict::Partial) {
@@ -188,16 +190,25 @@ pub fn next(
                 }));
             } else if finding.check == FILES && finding.what.starts_with('/') {
                 let has_file = |one: &Snapshot| has(&reading, one, &finding.what);
-                if let Some(id) = holder(shelf, job, has_file) {
+                // An earlier snapshot that this rescue has used for a missing disk has nothing to add.
+                let is_used = |id: &String| {
+                    holder(shelf, job, |one| one.missing.contains(&finding.what)).is_some()
+                        && job.snapshots.iter().skip(1).any(|used| used.id.short() == *id)
+                };
+                if let Some(id) = holder(shelf, job, has_file).filter(|id| !is_used(id)) {
                     let pattern = shell(&literal_pattern(&finding.what));
-                    files.entry((id, &job.target)).or_default().push(format!(" --include {pattern}"));
+                    files.entry((id, &job.target)).or_default().insert(format!(" --include {pattern}"));
                 }
             }
         }
     }
     let files = files.into_iter().map(|((id, target), patterns)| match patterns.len() {
         ..=PATTERNS_MAX => {
-            format!("lifeboat restore {id} --target {} --verify{}", shell(target), patterns.concat())
+            format!(
+                "lifeboat restore {id} --target {} --verify{}",
+                shell(target),
+                String::from_iter(patterns)
+            )
         }
         count => format!("run the same command again: it restores the {count} files that {target} lacks"),
     });
@@ -227,10 +238,23 @@ fn advise(
             .output
             .note(&format!("to replace a database by its backup, and LOSE what it has now:{commands}"));
     }
+    let commands: String = drill.rehearsals.iter().filter_map(aside).map(complete).collect();
+    if !commands.is_empty() {
+        let what = "to get the paths that the system has kept, and copy your own files from them";
+        context.output.note(&format!("{what}:{commands}"));
+    }
     let has_restored = |job: &Rehearsal| job.compared.files + job.compared.databases > 0;
     if drill.rehearsals.iter().any(|job| job.target == "/" && has_restored(job)) {
         context.output.note("restart this machine, so that all services run with what was restored");
     }
+}
+
+/// The command that restores what the target's system has kept into another directory, on a new line.
+fn aside(job: &Rehearsal) -> Option<String> {
+    let id = job.snapshots.first().filter(|_| !job.not_restored.is_empty())?.id.short();
+    let include = |path: &String| format!(" --include {}", shell(&literal_pattern(path)));
+    let paths: String = job.not_restored.iter().map(include).collect();
+    Some(format!("\n  lifeboat restore {id} --target {}{paths}", shell(&file_of(&job.target, ASIDE))))
 }
 
 /// Commands that replace the existing databases that blocked `job`, each starting on a new line.
