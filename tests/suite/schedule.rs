@@ -361,6 +361,10 @@ fn a_schedule_counts_as_installed_only_if_something_will_start_it() {
         $0 schedule list | grep inactive
         printf cron > /proc/$$/comm
         $0 schedule install; $0 schedule list | grep yes
+        for change in 'chmod 664' 'chown 12345'; do
+            $change /etc/cron.d/lifeboat-backup-home; $0 schedule list | grep 'backup-home.*inactive'
+            $0 schedule install; $0 schedule list | grep 'backup-home.*yes'
+        done
         mkdir -p /run/systemd/system
         $0 schedule install --with systemd; test -z \"$(ls /etc/cron.d)\"
         $0 schedule list | grep inactive
@@ -659,4 +663,24 @@ fn a_drill_says_how_to_leave_out_a_replaced_machine() {
     let text = said(&world, "drill --rpo 26h", 5);
     let name = text.split_once("newer one: lifeboat drill ").unwrap().1.trim().trim_matches('\'');
     said(&world, &format!("drill --rpo 26h {name}"), 0);
+}
+
+#[test]
+fn a_job_without_a_backup_makes_the_drill_partial_and_the_others_are_drilled() {
+    let world = scheduled();
+    let new = "[job.new]\nsources = 'source'\nschedule = 'hourly'\n";
+    fs::write(world.path("lifeboat.toml"), format!("{CONFIGURATION}{new}")).unwrap();
+    said(&world, "drill", 2);
+    assert!(said(&world, "status", 0).contains("lifeboat drill --repo main"));
+    said(&world, "backup home", 0);
+    for line in ["drill", "schedule run drill-main"] {
+        let text = said(&world, line, 3);
+        assert!(text.contains("1 of 2 jobs failed") && text.contains("backup new"), "{text}");
+    }
+    let status = said(&world, "status", 0);
+    assert!(!status.contains("drill --repo main") && !status.contains("never, in"), "{status}");
+    said(&world, "drill home", 0);
+    said(&world, "drill new", 3);
+    said(&world, "config publish", 0);
+    assert_eq!(world.run(&["drill"]).status, Some(3), "by the published configuration");
 }
