@@ -3,7 +3,6 @@
 mod announce;
 mod answer;
 mod archive;
-pub mod args;
 pub(super) mod begin;
 mod files;
 mod history;
@@ -16,10 +15,6 @@ pub mod services;
 mod status;
 pub mod view;
 
-use crate::cli::commands::runbook::args::{
-    AbortArgs, AckArgs, ApproveArgs, DirArgs, FetchArgs, HistoryArgs, InitArgs, LinkArgs, NamesArgs,
-    ReportArgs, ResumeArgs, RunArgs, ServeArgs, ShowArgs, StatusArgs,
-};
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
 
@@ -31,12 +26,12 @@ pub enum Command {
         "lifeboat runbook init": "Write all starter runbooks that do not exist yet, for you to edit.",
         "lifeboat runbook init ransomware --dir ./runbooks": "Write one of them to another directory.",
     })]
-    Init(InitArgs),
+    Init(library::InitArgs),
     /// List the runbooks
     #[command(after_help = examples! {
         "lifeboat runbook list": "List every runbook with its mistakes and its last run.",
     })]
-    List(DirArgs),
+    List(library::DirArgs),
     /// List every mistake in runbooks, with its line
     ///
     /// Finds unknown keys, cycles, missing names, secrets in plain text, unreachable steps, and more. The
@@ -45,7 +40,7 @@ pub enum Command {
         "lifeboat runbook lint": "List every mistake in every runbook, with its line.",
         "lifeboat runbook lint one-host --json": "Check one runbook, for scripts.",
     })]
-    Lint(NamesArgs),
+    Lint(library::NamesArgs),
     /// Show a runbook: as a tree, a checklist, a page or a diagram
     #[command(after_help = examples! {
         "lifeboat runbook show full-site-loss": "Show the steps as a tree.",
@@ -53,7 +48,7 @@ pub enum Command {
             "Write a checklist to print, for when no computer works.",
         "lifeboat runbook show full-site-loss --format mermaid": "Write a diagram.",
     })]
-    Show(ShowArgs),
+    Show(library::ShowArgs),
     /// Run a runbook
     ///
     /// Each action is recorded in a journal before and after it is done, so that a run can be resumed even
@@ -66,7 +61,7 @@ pub enum Command {
             "Run a drill; its messages say so.",
         "lifeboat runbook run one-host --input host=web1 --input target=/mnt/new": "Run it for real.",
     })]
-    Run(Box<RunArgs>),
+    Run(Box<begin::RunArgs>),
     /// Continue a run that was interrupted, has halted, or is waiting
     #[command(after_help = examples! {
         "lifeboat runbook resume": "Continue the only unfinished run; a failed step is tried again.",
@@ -75,13 +70,13 @@ pub enum Command {
         "lifeboat runbook resume one-host-20260131-a1b2c3 --take-over":
             "Continue another host's run, from its journal in the repository.",
     })]
-    Resume(ResumeArgs),
+    Resume(resume::ResumeArgs),
     /// Show the state of runs, and the people they wait for
     #[command(after_help = examples! {
         "lifeboat runbook status": "Show every open run, and whom it waits for.",
         "lifeboat runbook status latest --watch": "Watch the last run, from any host.",
     })]
-    Status(StatusArgs),
+    Status(status::StatusArgs),
     /// Approve or refuse what a run asks for
     ///
     /// Works on the machine that executes the run, and on any other that has the repository and a
@@ -91,7 +86,7 @@ pub enum Command {
         "lifeboat runbook approve one-host-20260131-a1b2c3 declare --refuse --note too-early --as alice":
             "Refuse it as alice.",
     })]
-    Approve(ApproveArgs),
+    Approve(answer::ApproveArgs),
     /// Acknowledge a message, report a manual step as done, or choose
     #[command(after_help = examples! {
         "lifeboat runbook ack": "Acknowledge a message.",
@@ -99,19 +94,19 @@ pub enum Command {
             "Report a manual step as done, with a note.",
         "lifeboat runbook ack latest assess --choose lost": "Choose an option.",
     })]
-    Ack(AckArgs),
+    Ack(answer::AckArgs),
     /// End a run for good
     #[command(after_help = examples! {
         "lifeboat runbook abort latest --reason false-alarm":
             "End a run for good, and its running programs with it.",
     })]
-    Abort(AbortArgs),
+    Abort(answer::AbortArgs),
     /// List runs
     #[command(after_help = examples! {
         "lifeboat runbook history": "List all runs of this machine.",
         "lifeboat runbook history --repository": "List the signed runs in the repository as well.",
     })]
-    History(HistoryArgs),
+    History(history::HistoryArgs),
     /// Report on a run, after verifying its journal
     ///
     /// Exit status 4 if the journal was altered, 5 if the recovery took longer than its objective.
@@ -121,13 +116,13 @@ pub enum Command {
         "lifeboat runbook report latest --format html --output report.html":
             "Write the report as a web page.",
     })]
-    Report(ReportArgs),
+    Report(report::ReportArgs),
     /// Store runbooks in the repository as well
     #[command(after_help = examples! {
         "lifeboat runbook publish full-site-loss ransomware":
             "Copy them to the repository, so that they survive the site.",
     })]
-    Publish(NamesArgs),
+    Publish(library::NamesArgs),
     /// Restore runbooks from the repository
     ///
     /// Only runbooks signed by a restorer are accepted.
@@ -135,13 +130,13 @@ pub enum Command {
         "lifeboat runbook fetch": "Fetch the newest version of every runbook, such as on an empty machine.",
         "lifeboat runbook fetch full-site-loss --dir ./runbooks": "Fetch one into another directory.",
     })]
-    Fetch(FetchArgs),
+    Fetch(files::FetchArgs),
     /// Create links for answering a question
     #[command(after_help = examples! {
         "lifeboat runbook link latest declare --for alice":
             "Make links by which alice can approve or refuse, for 8 hours.",
     })]
-    Link(LinkArgs),
+    Link(link::LinkArgs),
     /// Receive answers by link
     ///
     /// A link is signed, and valid for one person, one answer and a limited time. Opening it shows the
@@ -156,7 +151,7 @@ pub enum Command {
          https://answers.example.com":
             "Serve behind a proxy on another machine, over a private network.",
     })]
-    Serve(ServeArgs),
+    Serve(link::ServeArgs),
 }
 
 pub fn run(command: &Command, context: &Context) -> CommandResult {

@@ -3,12 +3,13 @@
 //! If the run is on this machine, the answer is put in its inbox; otherwise it goes through the repository,
 //! signed with the current key slot. Either way, the answer takes effect only once the run accepts it.
 
+use std::path::PathBuf;
+
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::announce;
 use crate::cli::commands::runbook::archive::archive;
-use crate::cli::commands::runbook::args::{AbortArgs, AckArgs, ApproveArgs};
 use crate::cli::commands::runbook::begin::operator;
 use crate::cli::commands::runbook::services::close_questions;
 use crate::cli::commands::runbook::status::of_repository;
@@ -23,6 +24,63 @@ use crate::sys::clock::SystemClock;
 use crate::sys::file::read_bounded;
 use crate::sys::journal::Journal;
 use crate::text::escape;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct ApproveArgs {
+    /// The run (default: the only one that waits)
+    #[arg(value_name = "RUN")]
+    pub run: Option<String>,
+    /// The step (default: the only one that waits)
+    #[arg(value_name = "STEP")]
+    pub step: Option<String>,
+    /// Refuse instead
+    #[arg(long)]
+    pub refuse: bool,
+    /// A note for the journal
+    #[arg(long, value_name = "TEXT")]
+    pub note: Option<String>,
+    /// Your name (default: your user name)
+    #[arg(long = "as", value_name = "NAME")]
+    pub name: Option<String>,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct AckArgs {
+    /// The run (default: the only one that waits)
+    #[arg(value_name = "RUN")]
+    pub run: Option<String>,
+    /// The step (default: the only one that waits)
+    #[arg(value_name = "STEP")]
+    pub step: Option<String>,
+    /// A note for the journal, such as what you saw
+    #[arg(long, value_name = "TEXT")]
+    pub note: Option<String>,
+    /// A file as evidence; its name, length and hash are recorded
+    #[arg(long, value_name = "FILE")]
+    pub file: Option<PathBuf>,
+    /// The option you choose
+    #[arg(long, value_name = "VALUE", conflicts_with = "failed")]
+    pub choose: Option<String>,
+    /// Report that it could not be done
+    #[arg(long)]
+    pub failed: bool,
+    /// Your name (default: your user name)
+    #[arg(long = "as", value_name = "NAME")]
+    pub name: Option<String>,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct AbortArgs {
+    /// The run
+    #[arg(value_name = "RUN")]
+    pub run: String,
+    /// The reason
+    #[arg(long, value_name = "TEXT")]
+    pub reason: Option<String>,
+    /// Your name (default: your user name)
+    #[arg(long = "as", value_name = "NAME")]
+    pub name: Option<String>,
+}
 
 const FILE_MAX_BYTES: u64 = 1 << 30;
 

@@ -2,7 +2,6 @@
 
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
-use crate::cli::commands::runbook::args::GoingArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::{notifying, opening};
@@ -14,6 +13,20 @@ use crate::runbook::runs::Runs;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::{absolute, atomic_write, read_bounded};
 use crate::text::escape;
+
+/// Options that `run` and `resume` share.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct GoingArgs {
+    /// Do not wait for people: end with exit status 13 if only they can continue
+    #[arg(long)]
+    pub no_wait: bool,
+    /// Do not use the repository for claims, copies of the journal, or answers
+    #[arg(long)]
+    pub no_repository: bool,
+    /// Your name (default: your user name)
+    #[arg(long = "as", value_name = "NAME")]
+    pub name: Option<String>,
+}
 
 const LOCATION_MAX_BYTES: u64 = 64 << 10;
 

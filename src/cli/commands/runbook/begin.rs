@@ -9,20 +9,22 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Interrupt;
 use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::announce::{self, Announcer};
-use crate::cli::commands::runbook::archive::{archive_of_run, claim, passed_over_here, remember_repository};
-use crate::cli::commands::runbook::args::{GoingArgs, RunArgs};
-use crate::cli::commands::runbook::library::dir;
+use crate::cli::commands::runbook::archive::{
+    GoingArgs, archive_of_run, claim, passed_over_here, remember_repository,
+};
+use crate::cli::commands::runbook::library::{DirArgs, dir};
 use crate::cli::commands::runbook::prepare::{dry_run, inputs};
 use crate::cli::commands::runbook::services::CliServices;
 use crate::cli::commands::runbook::view::{View, listen, waiting_lines};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying;
+use crate::cli::values::{Words, one_of};
 use crate::repo::evidence::EvidenceError;
 use crate::runbook::engine::{Context as RunContext, Reached, carry_out};
 use crate::runbook::error::RunbookError;
 use crate::runbook::evidence::{Archive, JournalSync};
-use crate::runbook::record::{Header, RunEnd, SCHEMA};
+use crate::runbook::record::{Header, Mode, RunEnd, SCHEMA};
 use crate::runbook::runs::{Runs, new_id};
 use crate::runbook::state::RunState;
 use crate::runbook::{library, lint, read};
@@ -31,6 +33,37 @@ use crate::sys::journal::Journal;
 use crate::sys::meta::owners::Owners;
 use crate::sys::process;
 use crate::text::escape;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct RunArgs {
+    /// The runbook
+    #[arg(value_name = "RUNBOOK")]
+    pub runbook: String,
+    /// Set an input; repeatable
+    #[arg(long = "input", short = 'I', value_name = "NAME=VALUE")]
+    pub inputs: Vec<String>,
+    /// Run it for real, or as a drill
+    #[arg(long, value_name = "MODE", value_parser = one_of(MODES), default_value = "live")]
+    pub mode: Mode,
+    /// Print every command, recipient, approval and wait, and do nothing
+    #[arg(long, short = 'n')]
+    pub dry_run: bool,
+    /// Start even if another run of this runbook is open, here or in the repository
+    #[arg(long)]
+    pub another: bool,
+    /// The reason for starting another run, for the journal and the report
+    #[arg(long, value_name = "TEXT", requires = "another")]
+    pub reason: Option<String>,
+    #[command(flatten)]
+    pub going: GoingArgs,
+    #[command(flatten)]
+    pub place: DirArgs,
+}
+
+const MODES: &Words<Mode> = &[
+    ("live", Mode::Live, "A real run"),
+    ("drill", Mode::Drill, "A drill: messages say so, and steps may be skipped"),
+];
 
 /// Polling interval for the repository and for messages.
 const ATTEND_EVERY: Duration = Duration::from_secs(2);

@@ -7,8 +7,7 @@ use serde::Serialize;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
-use crate::cli::commands::runbook::args::{FetchArgs, NamesArgs};
-use crate::cli::commands::runbook::library::dir;
+use crate::cli::commands::runbook::library::{DirArgs, NamesArgs, dir};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{notifying, opening};
@@ -18,6 +17,21 @@ use crate::runbook::{library, lint};
 use crate::sys::clock::SystemClock;
 use crate::sys::file::{atomic_write, create_private_dir};
 use crate::text::{escape, format};
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct FetchArgs {
+    /// Names of runbooks (default: all)
+    #[arg(value_name = "RUNBOOK")]
+    pub names: Vec<String>,
+    /// An older version of one runbook
+    #[arg(long, value_name = "N")]
+    pub version: Option<u64>,
+    /// Replace an existing file
+    #[arg(long)]
+    pub force: bool,
+    #[command(flatten)]
+    pub place: DirArgs,
+}
 
 #[derive(Serialize)]
 struct Row {

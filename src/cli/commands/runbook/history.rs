@@ -5,7 +5,6 @@ use serde::Serialize;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::cli::commands::runbook::archive::archive;
-use crate::cli::commands::runbook::args::HistoryArgs;
 use crate::cli::commands::runbook::status::of_repository;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -13,6 +12,16 @@ use crate::runbook::runs::{Read, Runs};
 use crate::runbook::state::between;
 use crate::text::format;
 use crate::text::table::Table;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct HistoryArgs {
+    /// Only runs of this runbook
+    #[arg(value_name = "RUNBOOK")]
+    pub runbook: Option<String>,
+    /// Include runs in the repository
+    #[arg(long)]
+    pub repository: bool,
+}
 
 #[derive(Default, Serialize)]
 struct Row {

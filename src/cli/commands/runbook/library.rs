@@ -6,21 +6,70 @@ use std::path::{Path, PathBuf};
 use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::runbook::args::{DirArgs, InitArgs, NamesArgs, ShowArgs};
 use crate::cli::context::Context;
 use crate::cli::environment::Base;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::settings;
+use crate::cli::values::{Words, one_of};
 use crate::runbook::error::RunbookError;
 use crate::runbook::model::Runbook;
 use crate::runbook::runs::Runs;
-use crate::runbook::show::{on_paper, show as render};
+use crate::runbook::show::{Format, on_paper, show as render};
 use crate::runbook::templates::{STARTERS, starter};
 use crate::runbook::{library, lint, read};
 use crate::schema::mistake::{Mistake, in_order};
 use crate::sys::file::{create_private_dir, read_bounded};
 use crate::text::table::Table;
 use crate::text::{escape, format};
+
+/// Option for the directory of the runbooks.
+#[derive(Clone, Debug, Default, clap::Args)]
+pub struct DirArgs {
+    /// The directory of the runbooks (default: `runbooks` beside lifeboat.toml)
+    #[arg(long, value_name = "DIR")]
+    pub dir: Option<PathBuf>,
+}
+
+/// Options that choose runbooks.
+#[derive(Clone, Debug, clap::Args)]
+pub struct NamesArgs {
+    /// Names of runbooks (default: all)
+    #[arg(value_name = "RUNBOOK")]
+    pub names: Vec<String>,
+    #[command(flatten)]
+    pub place: DirArgs,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct InitArgs {
+    /// The examples to write: full-site-loss, one-host, database-corruption, ransomware, backup-overdue
+    #[arg(value_name = "STARTER")]
+    pub names: Vec<String>,
+    #[command(flatten)]
+    pub place: DirArgs,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct ShowArgs {
+    /// The runbook
+    #[arg(value_name = "RUNBOOK")]
+    pub name: String,
+    /// The format
+    #[arg(long, value_name = "FORMAT", value_parser = one_of(FORMATS), default_value = "tree")]
+    pub format: Format,
+    /// Write it to a file
+    #[arg(long, short, value_name = "FILE")]
+    pub output: Option<PathBuf>,
+    #[command(flatten)]
+    pub place: DirArgs,
+}
+
+const FORMATS: &Words<Format> = &[
+    ("tree", Format::Tree, "A tree, for terminals"),
+    ("markdown", Format::Markdown, "A checklist in Markdown"),
+    ("html", Format::Html, "An HTML page"),
+    ("mermaid", Format::Mermaid, "A Mermaid diagram"),
+];
 
 pub fn dir(args: &DirArgs, context: &Context) -> Result<PathBuf, Failure> {
     if let Some(dir) = &args.dir {

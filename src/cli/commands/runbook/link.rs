@@ -1,7 +1,8 @@
 //! `runbook link` and `serve`: answers by link.
 
+use std::net::{IpAddr, SocketAddr};
+
 use crate::base::time::Clock as _;
-use crate::cli::commands::runbook::args::{LinkArgs, ServeArgs};
 use crate::cli::commands::runbook::services::grants;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -12,6 +13,69 @@ use crate::runbook::serve::{Context as ServerContext, serve as serve_links};
 use crate::sys::clock::SystemClock;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
 use crate::text::escape;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct LinkArgs {
+    /// The run
+    #[arg(value_name = "RUN")]
+    pub run: String,
+    /// The step that waits
+    #[arg(value_name = "STEP")]
+    pub step: String,
+    /// The person who gets the links
+    #[arg(long = "for", value_name = "NAME")]
+    pub whose: String,
+    /// How long they are valid
+    #[arg(long, value_name = "DURATION", default_value = "8h",
+          value_parser = crate::cli::values::parse_duration)]
+    pub within: std::time::Duration,
+    /// The URL of the server (default: that of the running server)
+    #[arg(long, value_name = "URL", value_parser = parse_base_url)]
+    pub public_url: Option<String>,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct ServeArgs {
+    /// The address to listen at
+    #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:8390")]
+    pub listen: SocketAddr,
+    /// The URL by which people reach the server, for links in messages
+    #[arg(long, value_name = "URL", value_parser = parse_base_url)]
+    pub public_url: Option<String>,
+    /// Allow other addresses than loopback, because a TLS proxy stands in front
+    #[arg(long, requires = "public_url")]
+    pub behind_proxy: bool,
+}
+
+/// Why links need https, unless they lead to this machine.
+const IN_THE_CLEAR: &str = "links would be sent unencrypted, and anybody who sees one can answer with it";
+
+/// True if a URL's host, with its port if any, is this machine.
+fn is_loopback(authority: &str) -> bool {
+    let host = match authority.rsplit_once(':') {
+        Some((host, port)) if port.bytes().all(|byte| byte.is_ascii_digit()) => host,
+        _ => authority,
+    };
+    let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
+    host == "localhost" || address.parse::<IpAddr>().is_ok_and(|ip| ip.to_canonical().is_loopback())
+}
+
+/// Parses the base URL for answer links.
+fn parse_base_url(text: &str) -> Result<String, String> {
+    let rest = text.strip_prefix("https://").or_else(|| text.strip_prefix("http://"));
+    let is_fit = |rest: &str| {
+        let host = rest.split('/').next().unwrap_or_default();
+        !host.is_empty() && !rest.chars().any(|c| c.is_whitespace() || c.is_control() || "?#\"<>".contains(c))
+    };
+    let is_clear =
+        |rest: &str| text.starts_with("http://") && !is_loopback(rest.split('/').next().unwrap_or_default());
+    match rest.filter(|rest| is_fit(rest)) {
+        // Anyone who intercepts a link could use it to answer.
+        Some(rest) if is_clear(rest) => Err(format!("{IN_THE_CLEAR}; use https://")),
+        Some(_) => Ok(text.trim_end_matches('/').to_owned()),
+        None => Err("not the beginning of a URL such as https://ops.example.com/lifeboat".into()),
+    }
+}
 
 pub fn run(args: &LinkArgs, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
@@ -85,4 +149,32 @@ pub fn serve(args: &ServeArgs, context: &Context) -> CommandResult {
     let _ = remove_if_present(&file);
     served?;
     Ok(Outcome::Done)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::parse_base_url;
+
+    #[test]
+    fn links_go_in_the_clear_over_no_network() {
+        for fit in [
+            "https://ops.example.com/lifeboat/",
+            "http://127.0.0.1:8390",
+            "http://localhost",
+            "http://[::1]:80/x",
+        ] {
+            assert_eq!(parse_base_url(fit).as_deref(), Ok(fit.trim_end_matches('/')));
+        }
+        for unfit in [
+            "http://ops.example.com",
+            "http://10.0.0.5:8390",
+            "http://127.0.0.1@ops.example.com",
+            "http://127.0.0.1:1@ops.example.com",
+            "http://localhost.example.com",
+            "http://[::1]x",
+        ] {
+            assert!(parse_base_url(unfit).unwrap_err().contains("unencrypted"), "{unfit}");
+        }
+        assert!(parse_base_url("ops.example.com").unwrap_err().contains("beginning of a URL"));
+    }
 }

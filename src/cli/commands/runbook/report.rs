@@ -1,9 +1,10 @@
 //! `runbook report`: reports on a run, after verifying its journal.
 
+use std::path::PathBuf;
+
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::runbook::archive::archive;
-use crate::cli::commands::runbook::args::{ReportArgs, ReportFormat};
 use crate::cli::commands::runbook::library::deliver;
 use crate::cli::commands::runbook::resume::warn_of;
 use crate::cli::commands::runbook::status::find;
@@ -13,6 +14,33 @@ use crate::runbook::read;
 use crate::runbook::report::{Report, document, report};
 use crate::runbook::runs::{Runs, understand};
 use crate::sys::journal;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct ReportArgs {
+    /// The run
+    #[arg(value_name = "RUN", default_value = "latest")]
+    pub run: String,
+    /// The format; --json gives a document
+    #[arg(long, value_name = "FORMAT", value_enum, default_value = "markdown")]
+    pub format: ReportFormat,
+    /// Write it to a file
+    #[arg(long, short, value_name = "FILE")]
+    pub output: Option<PathBuf>,
+    /// Compare with the copy in the repository as well
+    #[arg(long)]
+    pub repository: bool,
+}
+
+/// Formats for reports.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub enum ReportFormat {
+    /// Markdown
+    Markdown,
+    /// An HTML page
+    Html,
+    /// A JSON document
+    Json,
+}
 
 /// Compares the journal with the repository's copy; returns the number of matching lines.
 fn compare(run: &str, runs: &Runs, context: &Context) -> Result<usize, Failure> {

@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
-use crate::cli::commands::runbook::archive::{archive, archive_of_run, claim, expect_same_repository};
-use crate::cli::commands::runbook::args::{DirArgs, ResumeArgs};
+use crate::cli::commands::runbook::archive::{
+    GoingArgs, archive, archive_of_run, claim, expect_same_repository,
+};
 use crate::cli::commands::runbook::begin::{go, operator};
-use crate::cli::commands::runbook::library::dir;
+use crate::cli::commands::runbook::library::{DirArgs, dir};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
 use crate::cli::notifying;
@@ -22,6 +23,27 @@ use crate::sys::clock::SystemClock;
 use crate::sys::journal;
 use crate::text::escape;
 use crate::text::format::counted;
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct ResumeArgs {
+    /// The run: its id, the beginning of one, or `latest` (default: the only unfinished one)
+    #[arg(value_name = "RUN")]
+    pub run: Option<String>,
+    /// Treat a failed step, or one in doubt, as done, optionally with its output
+    #[arg(long, value_name = "STEP[=OUTPUT]")]
+    pub done: Vec<String>,
+    /// Run a step in doubt again
+    #[arg(long, value_name = "STEP")]
+    pub repeat: Vec<String>,
+    /// Take over the run from another host
+    #[arg(long, requires = "run", conflicts_with = "no_repository")]
+    pub take_over: bool,
+    /// The reason for taking it over, for the journal and the report
+    #[arg(long, value_name = "TEXT", requires = "take_over")]
+    pub reason: Option<String>,
+    #[command(flatten)]
+    pub going: GoingArgs,
+}
 
 pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
     let runs = Runs::of(&context.state_dir()?);

@@ -8,7 +8,6 @@ use serde::Serialize;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::archive::archive;
-use crate::cli::commands::runbook::args::StatusArgs;
 use crate::cli::commands::runbook::resume::warn_of;
 use crate::cli::commands::runbook::view::{View, waiting_lines};
 use crate::cli::context::Context;
@@ -22,6 +21,16 @@ use crate::runbook::state::{Progress, RunState, between};
 use crate::sys::clock::SystemClock;
 use crate::sys::journal;
 use crate::text::{escape, format};
+
+#[derive(Clone, Debug, clap::Args)]
+pub struct StatusArgs {
+    /// The run: its id, the beginning of one, or `latest` (default: all open runs)
+    #[arg(value_name = "RUN")]
+    pub run: Option<String>,
+    /// Keep showing it until it ends
+    #[arg(long, short, requires = "run")]
+    pub watch: bool,
+}
 
 /// Polling interval for a local run.
 const WATCH_EVERY: Duration = Duration::from_millis(500);
