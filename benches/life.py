@@ -154,6 +154,9 @@ class Life:
     def keeper(self, name):
         """Forgets and prunes until it is over."""
         generator, usual = random.Random(f"{self.options.seed}{name}"), {"forget": 1.0, "prune": 2.0}
+        # Without any snapshot, `prune` rightly refuses.
+        while not self.acknowledged and not self.over.wait(0.1):
+            pass
         while not self.over.is_set():
             patience = ["--patience", "0s"] if generator.random() < 0.5 else []
             repack = ["--max-unused", "5%"] if generator.random() < 0.5 else []

@@ -27,6 +27,8 @@ pub struct BackupReport {
     pub duration_seconds: f64,
     /// Sources that could not be read completely; if there are any, the exit status is "partial".
     pub faults: u64,
+    /// Sources, and disks mounted below them, that could not be reached.
+    pub missing: Vec<String>,
     pub warning_count: u64,
     /// The first warnings.
     pub warnings: Vec<String>,

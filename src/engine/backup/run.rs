@@ -95,7 +95,6 @@ fn finish(
     gone: &[PackName],
 ) -> Result<BackupReport, BackupError> {
     let repository = indexed.repository();
-    let state_dir = repository.state_dir();
     let chain = match Chain::hold(repository.client(), &repository.history_dir(), &options.host) {
         Ok(chain) => chain,
         Err(error) => {
@@ -109,8 +108,7 @@ fn finish(
     if let Some(text) = clock::doubt(snapshot.finished, &chain.stored) {
         repository.listener().warn(&text);
     }
-    let id = session.id();
-    let epoch = session.epoch();
+    let (id, epoch) = (session.id(), session.epoch());
     let hash = session.commit(repository.keyring(), &snapshot)?;
     // The snapshot is committed. Errors from here on cost time at the next backup, never data.
     if let Err(error) = chain.extend(id, hash, epoch, snapshot.finished) {
@@ -133,7 +131,8 @@ fn finish(
             missing: state.missing,
         };
         if let Err(error) = catalogue.finish(&description) {
-            let why = format!("cannot keep the catalogue of files in {}: {error}", state_dir.display());
+            let dir = repository.state_dir();
+            let why = format!("cannot keep the catalogue of files in {}: {error}", dir.display());
             repository.listener().unusable(Local::State, &why);
         }
     }
@@ -147,6 +146,7 @@ fn finish(
         attachments: snapshot.attachments,
         duration_seconds: (context.clock.elapsed().saturating_sub(begun)).as_secs_f64(),
         faults: state.faults,
+        missing: snapshot.missing,
         warning_count: state.warning_count,
         warnings: state.warnings,
         live_packs: indexed.index().live_packs(),

@@ -17,18 +17,6 @@ use crate::store::replicas::status::SetState;
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
-/// Parts of the warnings about a source that is gone, an empty source or unmounted disk, and a disk that the
-/// snapshot of a file system leaves out.
-const LACKS: [&str; 3] =
-    ["this source cannot be found", "is it mounted?", "not in the snapshot of the file system"];
-
-/// Whether the backup lacks a whole source, disk or dump. The snapshot lists them, but a writer's key cannot
-/// read it back.
-fn lacks_source(report: &BackupReport) -> bool {
-    report.warnings.iter().any(|warning| LACKS.iter().any(|part| warning.contains(part)))
-        || report.attachments.iter().any(|one| one.fault.is_some())
-}
-
 pub fn figures(report: &BackupReport, replicas: Option<&SetState>) -> Figures {
     let counts = &report.statistics;
     Figures {
@@ -36,7 +24,7 @@ pub fn figures(report: &BackupReport, replicas: Option<&SetState>) -> Figures {
         source_files: Some(counts.files_new + counts.files_changed + counts.files_unmodified),
         changed_files: Some(counts.files_new + counts.files_changed),
         unreadable_files: Some(report.faults),
-        lacks_source: lacks_source(report),
+        lacks_source: !report.missing.is_empty() || report.attachments.iter().any(|one| one.fault.is_some()),
         stored_bytes: Some(counts.stored_bytes),
         replicas: Some(
             replicas.map_or_else(Vec::new, |set| set.replicas.iter().map(Replica::from).collect()),

@@ -63,6 +63,8 @@ pub enum CollectError {
          it again when the replica is back"
     )]
     Away { away: String },
+    #[error("nothing was collected, because a replica did not answer in time; run this again")]
+    Late,
     #[error("nothing is collected while too few replicas have {key}; run `lifeboat replica sync`")]
     Thin { key: String },
     #[error("a segment of the index cannot be written")]
@@ -124,7 +126,7 @@ impl CollectError {
             | CollectError::Compress(_)
             | CollectError::Seal(_) => ErrorKind::Failed,
             CollectError::OtherMachine { .. } => ErrorKind::Usage,
-            CollectError::Away { .. } => ErrorKind::NotNow,
+            CollectError::Away { .. } | CollectError::Late => ErrorKind::NotNow,
             CollectError::Interrupted => ErrorKind::Interrupted,
         }
     }

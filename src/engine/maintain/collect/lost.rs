@@ -50,13 +50,25 @@ pub fn refuse(
     if lost.is_empty() { Ok(()) } else { Err(CollectError::Lost { count: lost.len() }) }
 }
 
-/// Returns a more precise error if the chunk that `error` reports as lost exists, but on too few replicas.
-pub fn thin(repository: &Repository, error: &CollectError) -> Option<CollectError> {
+/// Replaces an `error` about missing data with a more precise one if the replicas are the cause.
+pub fn explain(repository: &Repository, error: CollectError) -> CollectError {
+    let thin = if repository.client().away().is_empty() { thin(repository, &error) } else { None };
+    // The search may have been the first to notice that a replica is away.
+    match repository.client().away().join(", ") {
+        away if away.is_empty() => thin.unwrap_or(error),
+        away => CollectError::Away { away },
+    }
+}
+
+/// The error for a chunk that `error` reports as lost, if it exists.
+fn thin(repository: &Repository, error: &CollectError) -> Option<CollectError> {
     repository.client().store().replicas()?;
     let CollectError::Damaged { source, .. } = error else { return None };
     let ReadError::Missing { id } = &**source else { return None };
     let Survey { indexed, stored } = repository.clone().survey_all().ok()?;
     let places = indexed.index().places(id).ok()?;
     let place = places.iter().find(|place| stored.get(&place.pack) == Some(&place.pack_len))?;
-    Some(CollectError::Thin { key: pack_key(&place.pack) })
+    let key = pack_key(&place.pack);
+    let is_back = repository.client().list_stored("packs/").ok()?.iter().any(|meta| meta.key.as_str() == key);
+    Some(if is_back { CollectError::Late } else { CollectError::Thin { key } })
 }

@@ -111,10 +111,7 @@ pub fn collect(context: Context<'_>, options: CollectOptions) -> Result<CollectR
             // Objects that another collector deletes in the meantime are not damage.
             Err(error) if error.is_gap() => {
                 if run.newest()?.epoch.number == newest.epoch.number {
-                    return Err(match context.repository.client().away().join(", ") {
-                        away if away.is_empty() => lost::thin(context.repository, &error).unwrap_or(error),
-                        away => CollectError::Away { away },
-                    });
+                    return Err(lost::explain(context.repository, error));
                 }
                 true
             }
