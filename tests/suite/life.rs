@@ -711,3 +711,24 @@ fn a_lost_directory_never_passes_for_an_empty_one() {
         assert!(run.status == Some(status) && run.stderr.contains("source/lost"), "{words:?} {run:?}");
     }
 }
+
+#[test]
+fn a_pack_that_was_lost_with_the_index_is_missed_by_repair_and_found_again_by_prune() {
+    let (world, before, pack) = with_a_pack_to_lose();
+    let keeper = Identity::generate();
+    fs::write(world.path("keeper"), keeper.to_secret_text().expose()).unwrap();
+    let recipient = keeper.to_recipient().to_string();
+    let added = world.run(&["key", "add", "--role", "maintainer", "--recipient", &recipient]);
+    assert_eq!(added.status, Some(0), "{added:?}");
+    fs::rename(&pack, world.path("away")).unwrap();
+    world.objects("index").iter().for_each(|segment| fs::remove_file(segment).unwrap());
+    fs::remove_dir_all(world.path("cache")).unwrap();
+    let run = world.run(&["repair"]);
+    assert!(run.status == Some(4) && run.stderr.contains("2 snapshots have lost data"), "{run:?}");
+    world.run(&["repair", "--snapshots"]);
+    fs::rename(world.path("away"), &pack).unwrap();
+    let run = world.run(&["prune", "--identity", "keeper"]);
+    assert!(run.status == Some(12) && pack.exists(), "{run:?}");
+    assert_eq!((world.run(&["prune"]).status, ids(&world)), (Some(0), before.clone()));
+    assert_eq!(world.run(&["restore", &before[0], "--target", "out"]).status, Some(0));
+}

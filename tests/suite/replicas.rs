@@ -1021,3 +1021,25 @@ fn the_one_intact_copy_of_a_pack_is_read_although_most_replicas_agree_on_another
     assert!(!run.stdout.contains("is replaced") && run.status != Some(4), "{run:?}");
     world.assert_restores("out");
 }
+
+#[test]
+fn a_pack_that_each_replica_has_damaged_elsewhere_is_repaired_from_all_of_them() {
+    let world = Replicated::new();
+    fs::remove_dir_all(world.path("source")).unwrap();
+    fs::create_dir(world.path("source")).unwrap();
+    (0..5).for_each(|at| fs::write(world.path(format!("source/{at}")), noise(170_000, at)).unwrap());
+    world.expect(0, &["backup", "sample"]);
+    for (name, at) in NAMES.into_iter().zip([100_000, 430_000, 760_000]) {
+        let packs = files_below(&world.path(name).join("packs"));
+        let pack = packs.iter().max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap();
+        let mut bytes = fs::read(pack).unwrap();
+        bytes[at] ^= 1;
+        fs::write(pack, bytes).unwrap();
+        fs::remove_dir_all(world.path(name).join("index")).unwrap();
+    }
+    fs::remove_dir_all(world.path("cache")).unwrap();
+    for words in ["repair", "prune", "check"] {
+        world.expect(0, &[words]);
+    }
+    world.assert_restores("out");
+}

@@ -340,3 +340,33 @@ fn the_key_in_the_environment_opens_a_repository_that_is_there() {
     let run = crate::program::finish(command);
     assert_eq!(run.status, Some(0), "{run:?}");
 }
+
+#[test]
+fn one_job_that_fails_keeps_no_other_from_its_first_backup() {
+    let machine = machine();
+    said(&machine, "init --repo repo --passphrase-file kit.pass", 0);
+    let text = "[repository.main]\nurl = 'repo'\npassphrase_file = 'kit.pass'\n\
+                [job.bad]\nsources = 'gone'\n[job.good]\nsources = 'data'\n";
+    fs::write(machine.path("lifeboat.toml"), text).unwrap();
+    let run = machine.run(&["setup", "--yes", "--no-kit", "--config", "lifeboat.toml"]);
+    assert!(run.status != Some(0) && run.stderr.contains("cannot back up bad"), "{run:?}");
+    assert_eq!(files_below(&machine.path("repo/snapshots")).len(), 1, "{run:?}");
+}
+
+#[test]
+fn a_rescue_that_brings_the_old_configuration_back_keeps_the_new_address() {
+    let machine = machine();
+    fs::create_dir_all(machine.path(".config")).unwrap();
+    said(
+        &machine,
+        "setup .config data --repo repo --schedule never --no-kit --yes --passphrase-file kit.pass",
+        0,
+    );
+    said(&machine, "config publish", 0);
+    [".config", ".local"].iter().for_each(|dir| fs::remove_dir_all(machine.path(dir)).unwrap());
+    fs::rename(machine.path("repo"), machine.path("usb")).unwrap();
+    said(&machine, "bootstrap usb --passphrase-file kit.pass", 0);
+    said(&machine, &format!("rescue --target / --confirm {}", crate::world::this_machine()), 0);
+    said(&machine, "backup files", 0);
+    assert_eq!(files_below(&machine.path("usb/snapshots")).len(), 2);
+}

@@ -180,6 +180,21 @@ fn fetch(
     Ok(files)
 }
 
+/// Points this machine's configuration at the repository `url` again, after a rescue has overwritten it with
+/// the lost machine's.
+pub fn keep_address(url: &str, context: &Context) -> Result<(), Failure> {
+    let path = destination(context)?;
+    let Ok(mut text) = std::fs::read_to_string(&path) else { return Ok(()) };
+    if let Some(old) = key::name(&mut text, (url, None), &path, &context.environment) {
+        atomic_write(&path, text.as_bytes())?;
+        let (old, new, path) = (escape::text(&old), escape::text(url), escape::path(&path));
+        context
+            .output
+            .note(&format!("backups still go to {new}, not to {old}; see `url` in the restored {path}"));
+    }
+    Ok(())
+}
+
 /// Writes `files`, with the configuration at `path` pointed at the repository that was opened.
 fn install(
     files: &mut [(PathBuf, String)],

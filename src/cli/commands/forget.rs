@@ -135,7 +135,7 @@ fn forget(
     wanted: &Wanted<'_>,
     job: Option<&JobSettings>,
 ) -> Result<(Repository, bool), Failure> {
-    let repository = opening::changing(context, job, Role::Maintainer, "forgetting snapshots")?;
+    let repository = opening::changing(context, job, Role::Maintainer, "forgetting snapshots")?.remembering();
     let (client, keyring) = (repository.client(), repository.keyring());
     let now = SystemClock.now();
     let visibility = Visibility::read(client, keyring)?;

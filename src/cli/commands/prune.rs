@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
+use crate::base::time::Clock as _;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
@@ -15,6 +16,7 @@ use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::{CollectReport, Ending};
 use crate::maintain::collect::{self, CollectOptions, collect};
+use crate::maintain::repair::repair_index;
 use crate::repo::open::Repository;
 use crate::repo::snapshot;
 use crate::repo::visible::Visibility;
@@ -153,6 +155,9 @@ fn collect_in(
     };
     let report = match collect(collecting, options) {
         Err(CollectError::Replaced) => {
+            // Only a restorer can tell whether the data is back: it may be in a pack that is not indexed.
+            repository.keyring().need(Role::Restorer, "deleting the snapshots that `repair` has replaced")?;
+            repair_index(repository, &progress, interrupt, false, SystemClock.now())?;
             versions::settle(context, repository, false)?;
             collect(collecting, CollectOptions { spares_replaced: false, ..options })?
         }

@@ -16,8 +16,8 @@ use crate::text::{escape, format};
 ///
 /// Writes the config, key slots, and the records of `forget` and `prune` again from their spare copies. Reads
 /// and verifies the packs that are missing from the index, and adds them again. Copies what is intact out
-/// of packs that were cut off. `lifeboat check` says whether that is necessary. A restorer's key is required.
-/// To find and repair every damaged copy on replicas, use `lifeboat replica sync --deep`.
+/// of indexed packs that were cut off. `lifeboat check` says whether that is necessary. A restorer's key is
+/// required. To find and repair every damaged copy on replicas, use `lifeboat replica sync --deep`.
 ///
 /// If the config itself is lost, name the key from `lifeboat key export` with --identity. The exit status is
 /// 4 if something is lost or cannot be repaired.
@@ -50,14 +50,18 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let report = repair_index(&repository, &progress, context.interrupt()?, args.dry_run, SystemClock.now())?;
     progress.finish();
     let mut damaged = Vec::new();
-    let searched = if args.snapshots {
-        snapshots::repair(context, &repository, args.dry_run, &mut damaged)
-    } else {
-        Ok(())
-    };
+    let searched = snapshots::repair(context, &repository, args.dry_run || !args.snapshots, &mut damaged);
     if !context.output.json {
         show(context, args, &report)?;
-        context.output.text(&snapshots::text(&damaged, args.dry_run))?;
+        if args.snapshots {
+            context.output.text(&snapshots::text(&damaged, args.dry_run))?;
+        } else if !damaged.is_empty() {
+            let count = format::counted(damaged.len() as u64, "snapshot has", "snapshots have");
+            context.output.warn(&format!(
+                "{count} lost data: the next backup stores again what the sources still have, and \
+                 `lifeboat repair --snapshots --dry-run` names the rest"
+            ));
+        }
     } else if searched.is_ok() {
         let (schema, dry_run) = ("lifeboat.repair/1", args.dry_run);
         let document = object! { schema, dry_run, #[serde(flatten)] report: &report, snapshots: &damaged };
@@ -66,7 +70,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     searched?;
     versions::settle(context, &repository, args.dry_run)?;
     // A lost pack does not matter if no snapshot turns out to need it.
-    let has_lost_data = if args.snapshots { !damaged.is_empty() } else { !report.packs_lost.is_empty() };
+    let has_lost_data = !damaged.is_empty() || !args.snapshots && !report.packs_lost.is_empty();
     Ok(if has_lost_data || !report.objects_lost.is_empty() {
         Outcome::Told(ErrorKind::Damage)
     } else if args.dry_run {
@@ -83,8 +87,8 @@ fn show(context: &Context, args: &Args, report: &RepairReport) -> CommandResult 
     }
     for name in report.packs_lost.iter().filter(|_| !args.snapshots) {
         context.output.warn(&format!(
-            "pack {name} is missing or damaged, and nothing here can replace it: the next backup replaces \
-             any data that the sources still have, and `lifeboat repair --snapshots --dry-run` names the rest"
+            "pack {name} is missing or damaged, and nothing here can replace it; if you have put it back, \
+             run `lifeboat check --read-data`"
         ));
     }
     if report.decisions_dropped > 0 {

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
+use crate::cli::commands::bootstrap;
 use crate::cli::commands::drill::finish;
 use crate::cli::commands::runbook::begin::operator;
 use crate::cli::context::Context;
@@ -143,12 +144,19 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
     if asked.target == Path::new("/") {
         mark_recovered(context)?;
     }
+    // Read before the rescue, which may bring back a configuration with an outdated address.
+    let url = context.repository(None)?.url;
+    let is_configured =
+        context.settings()?.repository.values().any(|one| Path::new(&one.url) == Path::new(&url));
     let confirmed: Vec<String> = args.confirm.iter().cloned().collect();
     let mut drill = carry::carry_out(&mut rescue, (hosts, is_new), &confirmed, context, &indexed)?;
     drill.rehearsals.iter_mut().for_each(|job| show::annotate(job, &asked.shelf));
     drill.conclude(&operator(None), SystemClock.now());
     finish::keep(&mut drill, indexed.repository(), &state_dir, context)?;
     rescue.remove(&state_dir)?;
+    if is_configured && asked.target == Path::new("/") {
+        bootstrap::keep_address(&url, context)?;
+    }
     show::next(&drill, &asked.shelf, context, &indexed)?;
     Ok(Some(drill))
 }

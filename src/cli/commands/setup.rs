@@ -229,8 +229,14 @@ fn work_through(
             }
             Err(failure) => {
                 failures.push(failure.context(format!("cannot {}", step.what)));
-                // Continue after a failed schedule or test message: no later step depends on them.
-                if !matches!(step.work, Work::Schedule | Work::Message) || context.interrupt_flag().is_set() {
+                // No later step depends on the schedule, the test message, or one of several jobs. But
+                // nothing may be scheduled on a machine whose data has yet to be restored.
+                let has_others = context.settings().is_ok_and(|settings| settings.job.len() > 1);
+                let is_needed = match &step.work {
+                    Work::Backup(job) => !has_others || replacement::expect_restored(job, &context).is_err(),
+                    work => !matches!(work, Work::Schedule | Work::Message),
+                };
+                if is_needed || context.interrupt_flag().is_set() {
                     break;
                 }
             }

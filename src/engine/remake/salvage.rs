@@ -158,10 +158,7 @@ impl<'a> Salvager<'a> {
         for version in versions {
             match self.losses(version) {
                 Ok(lost) if lost.count == 0 => return Ok(Some(version)),
-                // A maintainer's key cannot verify contents in a damaged pack.
-                Err(error) if !matches!(error.kind(), ErrorKind::Damage | ErrorKind::Key) => {
-                    return Err(error);
-                }
+                Err(error) if error.kind() != ErrorKind::Damage => return Err(error),
                 _ => {}
             }
         }

@@ -272,7 +272,11 @@ impl IndexedRepository {
                 if self.is_placed_there(id, location) {
                     self.meet_damage(location.pack, location.block_offset);
                 }
-                self.salvage(location).and_then(of).filter(&right).ok_or(error)
+                let intact = |block: Bytes| of(block).filter(&right);
+                self.salvage(location)
+                    .and_then(intact)
+                    .or_else(|| self.salvage_copies(location, intact))
+                    .ok_or(error)
             }
         }
     }
@@ -447,7 +451,7 @@ impl IndexedRepository {
     }
 }
 
-fn pack_row(location: &Location) -> PackRow {
+pub(super) fn pack_row(location: &Location) -> PackRow {
     PackRow { name: location.pack, kind: location.kind, sealed_len: location.pack_len }
 }
 

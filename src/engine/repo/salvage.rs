@@ -13,7 +13,7 @@ use crate::base::ids::PackName;
 use crate::compress::Decompressor;
 use crate::index::rows::Location;
 use crate::pack::reader::pack_key;
-use crate::repo::read::IndexedRepository;
+use crate::repo::read::{IndexedRepository, pack_row};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 
@@ -42,6 +42,22 @@ impl IndexedRepository {
         let key = (location.pack, location.block_offset);
         *self.salvaged.lock().unwrap_or_else(PoisonError::into_inner) = Some((key, block.clone()));
         Some(block)
+    }
+
+    /// Like `salvage`, on each replica's copy until `intact` finds its chunk: the damage differs among them.
+    pub(super) fn salvage_copies(
+        &self,
+        location: &Location,
+        intact: impl Fn(Bytes) -> Option<Bytes>,
+    ) -> Option<Bytes> {
+        let start = u64::from(location.block_offset);
+        self.from_copies(&pack_row(location), |reader, fetch| {
+            let (frame, mut decompressor) =
+                (start..start + u64::from(location.frame_len), Decompressor::new().ok()?);
+            let block = reader
+                .read_damaged_block(frame, location.raw_len, &mut decompressor, &mut |range| fetch(range));
+            intact(block.ok()?.into())
+        })
     }
 
     /// Fetches `range` of a pack, with zeros for what lies beyond the end of a pack that was cut off.
