@@ -3,6 +3,7 @@
 //! `repair --snapshots` replaces a damaged snapshot with an incomplete one. If the lost data comes back
 //! before the original is pruned, the original takes its place again.
 
+use crate::base::time::Clock as _;
 use crate::browse::reading::Reading;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -14,7 +15,7 @@ use crate::repo::visible::Visibility;
 use crate::sys::clock::SystemClock;
 use crate::sys::process;
 
-/// Forgets incomplete snapshots of which there is a better or an equal version, and says so.
+/// Brings back the better versions of incomplete snapshots, forgets the needless ones, and says so.
 pub fn settle(context: &Context, repository: &Repository, is_dry_run: bool) -> Result<(), Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let visibility = Visibility::read(client, keyring)?;
@@ -28,13 +29,22 @@ pub fn settle(context: &Context, repository: &Repository, is_dry_run: bool) -> R
     let reading = Reading { repository: &indexed, monitor, interrupt, threads };
     let remaking = remake::Context::of(&reading, &SystemClock);
     let mut salvager = Salvager::new(&reading, &valid, &remaking);
+    let protected = visibility.decisions.protected(SystemClock.now());
+    let note = |text: String| {
+        context.output.note(&format!("{}{text}", if is_dry_run { "would be done: " } else { "" }))
+    };
     for worse in valid.iter().filter(|one| visibility.shows(one) && one.is_incomplete_version()) {
-        let Some(better) = salvager.better_version(worse, &visibility)? else { continue };
-        if is_dry_run || salvager.prefer(better, worse)? {
-            let why = if better.faults < worse.faults { "whose data is back" } else { "which is the same" };
-            let verb = if is_dry_run { "would give" } else { "gave" };
-            let (worse, better) = (worse.id.short(), better.id.short());
-            context.output.note(&format!("the incomplete snapshot {worse} {verb} way to {better}, {why}"));
+        let Some((better, is_readable)) = salvager.better_version(worse, &visibility)? else { continue };
+        let is_safe = is_dry_run || salvager.bring_back(better)?;
+        let (short, other) = (worse.id.short(), better.id.short());
+        if !visibility.shows(better) {
+            note(format!("snapshot {other}, whose data is back in whole or in part, is no longer forgotten"));
+        }
+        if is_safe && is_readable && better.tags == worse.tags && !protected.contains_key(&worse.id) {
+            if !is_dry_run {
+                salvager.forget(worse)?;
+            }
+            note(format!("the incomplete snapshot {short} is forgotten in favour of {other}"));
         }
     }
     Ok(())

@@ -689,6 +689,27 @@ fn a_replaced_snapshot_returns_if_its_data_does() {
 }
 
 #[test]
+fn a_replaced_snapshot_returns_beside_a_protected_replacement_and_in_a_resumed_prune() {
+    let (world, before, pack) = with_a_pack_to_lose();
+    // A backup that waits for its input makes `prune` stop after it has condemned.
+    let mut command = world.command(&["backup", "--stdin", "--stdin-name", "slow"]);
+    let mut slow = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    let has_begun = || world.path("repo/sessions").exists() && !world.objects("sessions").is_empty();
+    wait_for("the backup to begin", Duration::from_secs(60), has_begun);
+    assert_eq!(world.run(&["forget", &before[2]]).status, Some(0));
+    assert_eq!(world.json(&["prune", "--json"])["ending"], "waits");
+    slow.kill().unwrap();
+    slow.wait().unwrap();
+    fs::rename(&pack, world.path("away")).unwrap();
+    world.run(&["repair", "--snapshots"]);
+    assert_eq!(world.run(&["protect", &ids(&world)[0]]).status, Some(0));
+    fs::rename(world.path("away"), &pack).unwrap();
+    let run = world.run(&["prune", "--patience", "0s"]);
+    assert!(run.status == Some(0) && before[..2].iter().all(|id| ids(&world).contains(id)), "{run:?}");
+    assert_eq!(world.run(&["restore", &before[0], "--target", "out"]).status, Some(0));
+}
+
+#[test]
 fn a_lost_directory_never_passes_for_an_empty_one() {
     let world = World::new();
     let source = world.path("source");

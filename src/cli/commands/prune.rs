@@ -151,7 +151,7 @@ fn collect_in(
         max_time: args.max_time,
         repack: args.repack(),
         takes_over: args.take_over,
-        spares_replaced: true,
+        spares_replaced: !args.dry_run,
     };
     let report = match collect(collecting, options) {
         Err(CollectError::Replaced) => {
@@ -159,6 +159,10 @@ fn collect_in(
             repository.keyring().need(Role::Restorer, "deleting the snapshots that `repair` has replaced")?;
             repair_index(repository, &progress, interrupt, false, SystemClock.now())?;
             versions::settle(context, repository, false)?;
+            let away = repository.client().away();
+            if !away.is_empty() {
+                return Err(CollectError::Away { away: away.join(", ") }.into());
+            }
             collect(collecting, CollectOptions { spares_replaced: false, ..options })?
         }
         report => report?,

@@ -3,7 +3,7 @@
 //! The newest snapshot of each period is kept. A count (`7`) includes only periods that have a snapshot; an
 //! interval (`14d`) ends now. If a job has stopped, an interval alone would eventually forget everything, so
 //! the newest three snapshots always stay. One run forgets only a limited share of the snapshots, newest
-//! first, so that flooding a repository with new snapshots cannot push out the good old ones. Those that the
+//! first, so that flooding a repository with new snapshots cannot push out the good old ones. A few that the
 //! limit has held back for a month go first, or a steady stream of backups would keep them forever.
 //!
 //! Two kinds of snapshot are kept but otherwise ignored, so that they cannot displace good ones: those that a
@@ -32,6 +32,9 @@ pub const FORGET_MIN: usize = 10;
 pub const FORGET_SHARE_PERCENT: f64 = 25.0;
 /// How long the limit holds a snapshot back before it goes ahead of newer ones.
 const HELD_BACK_SECONDS: i64 = 30 * 86_400;
+/// How many of those go ahead in one run, oldest first. Few, because a stolen key can forge any date, and so
+/// make good snapshots look held back.
+const HELD_BACK_FIRST: usize = 3;
 
 /// The periods that a rule can use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -292,14 +295,10 @@ impl<'a> Evaluation<'a> {
             return;
         }
         let then = Timestamp { seconds: self.now.seconds.saturating_sub(HELD_BACK_SECONDS), nanos: 0 };
-        // A snapshot that was backdated or made with a slow clock did not exist then.
-        let as_then = |(one, place): (&Candidate, &Place)| {
-            let finished = one.numbered.map_or(one.time, |numbered| numbered.finished);
-            Candidate { is_undecided: one.is_undecided || finished.max(place.made) > then, ..one.clone() }
-        };
-        let earlier: Vec<Candidate> = self.snapshots.iter().zip(&self.places).map(as_then).collect();
-        let reasons_then = Evaluation::by_rules(self.policy, &earlier, protected, then).reasons;
-        surplus.sort_by_key(|at| !reasons_then[*at].is_empty());
+        let reasons_then = Evaluation::by_rules(self.policy, self.snapshots, protected, then).reasons;
+        let held_back = surplus.iter().rev().filter(|at| reasons_then[**at].is_empty());
+        let first: Vec<usize> = held_back.copied().take(HELD_BACK_FIRST).collect();
+        surplus.sort_by_key(|at| !first.contains(at));
         for at in surplus.into_iter().skip(allowed) {
             self.reasons[at].push(format!("stays for now: at most {allowed} are forgotten in one run"));
         }
@@ -389,7 +388,7 @@ pub fn simulate(
 mod tests {
     use std::collections::HashSet;
 
-    use super::{Candidate, Interval, Keep, Numbered, Period, Policy, judge, simulate};
+    use super::{Candidate, Interval, Keep, Period, Policy, judge, simulate};
     use crate::base::ids::SnapshotId;
     use crate::base::time::Timestamp;
     use crate::text::zone::Zone;
@@ -552,21 +551,15 @@ mod tests {
     }
 
     #[test]
-    fn a_backdated_flood_does_not_count_as_held_back() {
+    fn a_flood_with_forged_dates_costs_only_the_three_oldest_snapshots_in_one_run() {
         let mut snapshots = every(7 * DAY, 20);
-        let now = BEGIN + 140 * DAY;
-        let numbered =
-            |number, seconds| Some(Numbered { since: 0, number, finished: Timestamp { seconds, nanos: 0 } });
-        for (one, number) in snapshots.iter_mut().zip(0..) {
-            one.numbered = numbered(number, one.time.seconds);
-        }
-        for (mut one, number) in every(1, 200).into_iter().zip(20..) {
-            one.time.seconds = if number < 60 { now - 31 * DAY } else { now } - 500 + number as i64;
-            snapshots.push(Candidate { numbered: numbered(number, now), ..one });
+        let now = BEGIN + 170 * DAY;
+        for (mut one, number) in every(1, 200).into_iter().zip(0..) {
+            one.time.seconds = if number < 20 { now - 31 * DAY } else { now } - 500 + number;
+            snapshots.push(one);
         }
         let policy = Policy { last: Some(20), max_forget_percent: None, ..policy(&[]) };
-        let kept = kept(&policy, &snapshots, now);
-        assert!((0..16).all(|old| kept.contains(&old)), "{kept:?}");
+        assert_eq!(kept(&policy, &snapshots, now)[..17], (3..20).collect::<Vec<_>>());
     }
 
     #[test]

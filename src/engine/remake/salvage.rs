@@ -123,7 +123,8 @@ impl<'a> Salvager<'a> {
             let root = RootChunks::spell(&root);
             // An interrupted run may have stored the replacement already.
             let is_same = |one: &&Snapshot| {
-                one.id != old.id && (one.origin, one.replaces, &one.root) == (origin, replaces, &root)
+                one.id != old.id
+                    && (one.believed_origin(), one.replaces, &one.root) == (origin, replaces, &root)
             };
             earlier = snapshots.iter().find(is_same).map(|one| one.id);
             let (faults, attachments) = (old.faults + lost.count, with_losses(&old.attachments, &lost));
@@ -135,49 +136,48 @@ impl<'a> Salvager<'a> {
         Ok(Some((new, lost)))
     }
 
-    /// The snapshot that makes the incomplete `worse` unnecessary: a version with fewer faults that can be
-    /// read again, or an identical one that a concurrent run has stored.
+    /// The best other version of the incomplete `worse`, and whether all of it can be read: one that has lost
+    /// less by now, or an identical one that a concurrent run has stored.
     pub fn better_version(
         &mut self,
         worse: &Snapshot,
         visibility: &Visibility,
-    ) -> Result<Option<&'a Snapshot>, RemakeError> {
-        if visibility.decisions.protected(self.context.clock.now()).contains_key(&worse.id) {
-            return Ok(None);
-        }
+    ) -> Result<Option<(&'a Snapshot, bool)>, RemakeError> {
         let repository = self.reading.repository.repository().id();
         let is_twin = |one: &Snapshot| {
-            let is_same =
-                (one.origin, one.replaces, &one.root) == (worse.origin, worse.replaces, &worse.root);
+            let is_same = (one.believed_origin(), one.replaces, &one.root, &one.tags)
+                == (worse.origin, worse.replaces, &worse.root, &worse.tags);
             is_same && one.id < worse.id && visibility.shows(one) && visibility.is_decided(one)
         };
-        let mut versions: Vec<&Snapshot> =
-            self.snapshots.iter().filter(|one| one.tags == worse.tags).collect();
-        versions.retain(|one| worse.has_lost_more_than(one, repository) || is_twin(one));
-        versions.sort_by_key(|one| (one.faults, one.id));
-        for version in versions {
-            match self.losses(version) {
-                Ok(lost) if lost.count == 0 => return Ok(Some(version)),
-                Err(error) if error.kind() != ErrorKind::Damage => return Err(error),
-                _ => {}
-            }
+        let mut better = Vec::new();
+        for one in
+            self.snapshots.iter().filter(|one| worse.has_lost_more_than(one, repository) || is_twin(one))
+        {
+            let lost = match self.losses(one) {
+                Err(error) if error.kind() == ErrorKind::Damage => continue,
+                lost => lost?.count,
+            };
+            better.extend((lost == 0 || one.faults + lost < worse.faults).then_some((lost, one)));
         }
-        Ok(None)
+        let best = better
+            .into_iter()
+            .min_by_key(|(lost, one)| (one.faults + lost, *lost, !visibility.shows(one), one.id));
+        Ok(best.map(|(lost, one)| (one, lost == 0)))
     }
 
-    /// Brings `better` back if it is forgotten, then forgets `worse`. Returns false, and keeps `worse`, if a
-    /// running collection may still delete `better`.
-    pub fn prefer(&self, better: &Snapshot, worse: &Snapshot) -> Result<bool, RemakeError> {
+    /// Brings `snapshot` back if it is forgotten. Returns false if a running collection may still delete it.
+    pub fn bring_back(&self, snapshot: &Snapshot) -> Result<bool, RemakeError> {
         let repository = self.reading.repository.repository();
         let (client, keyring) = (repository.client(), repository.keyring());
-        let undo = Decisions::read(client, keyring)?.undo(DecisionKind::Forget, &[better.id]);
+        let undo = Decisions::read(client, keyring)?.undo(DecisionKind::Forget, &[snapshot.id]);
         if !undo.undoes.is_empty() {
             decide(client, keyring, undo, self.context.clock.now())?;
         }
-        if Visibility::read(client, keyring)?.judge_return(better) != Return::Back {
-            return Ok(false);
-        }
-        self.target.forget(vec![worse.id]).map(|()| true)
+        Ok(Visibility::read(client, keyring)?.judge_return(snapshot) == Return::Back)
+    }
+
+    pub fn forget(&self, snapshot: &Snapshot) -> Result<(), RemakeError> {
+        self.target.forget(vec![snapshot.id])
     }
 }
 

@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::base::limits;
+use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::repo::attachment::Attachment;
 use crate::repo::certificate::Certificate;
@@ -110,19 +111,25 @@ impl Snapshot {
     /// is not a copy, or if its contents were rewritten.
     pub fn original(&self, repository: RepositoryId) -> Origin {
         let own = Origin { repository, snapshot: self.id };
-        self.origin.filter(|_| self.replaces.is_none()).unwrap_or(own)
+        self.believed_origin().filter(|_| self.replaces.is_none()).unwrap_or(own)
+    }
+
+    /// The `origin`, unless a writer has signed it: a stolen key could pass anything off as a version of
+    /// another host's snapshot.
+    pub fn believed_origin(&self) -> Option<Origin> {
+        self.origin.filter(|_| self.signer.as_ref().is_none_or(|signer| signer.role >= Role::Maintainer))
     }
 
     /// True if this snapshot has faults and was made from another, which may have fewer.
     pub fn is_incomplete_version(&self) -> bool {
-        self.faults > 0 && self.origin.is_some()
+        self.faults > 0 && self.believed_origin().is_some()
     }
 
     /// True if this is a version of `other` in `repository` that lacks data which `other` refers to.
     pub fn has_lost_more_than(&self, other: &Snapshot, repository: RepositoryId) -> bool {
         let is_version =
             self.original(repository) == other.original(repository) || self.replaces == Some(other.id);
-        is_version && self.faults > other.faults
+        is_version && self.is_incomplete_version() && self.faults > other.faults
     }
 
     /// The `origin` and `replaces` of a snapshot that takes this one's place in `repository`.
@@ -134,10 +141,10 @@ impl Snapshot {
         repository: RepositoryId,
         removes_nothing: bool,
     ) -> (Option<Origin>, Option<SnapshotId>) {
-        if removes_nothing && !(self.origin.is_some() && self.replaces.is_some()) {
+        if removes_nothing && !(self.believed_origin().is_some() && self.replaces.is_some()) {
             (Some(self.original(repository)), None)
         } else {
-            (self.origin, Some(self.id))
+            (self.believed_origin(), Some(self.id))
         }
     }
 }

@@ -232,7 +232,11 @@ impl Run<'_> {
             self.listed.push(entry);
         }
         snapshots.sort_unstable_by_key(|snapshot| snapshot.id);
-        Ok(Live { visibility, hidden: stored - snapshots.len(), snapshots, forgotten })
+        let live = Live { visibility, hidden: stored - snapshots.len(), snapshots, forgotten };
+        if self.options.spares_replaced && live.has_replaced(repository) {
+            return Err(CollectError::Replaced);
+        }
+        Ok(live)
     }
 
     /// Determines the packs that the snapshots in `live` need.
@@ -294,9 +298,6 @@ impl Run<'_> {
     /// Condemns the packs that no snapshot needs, if there is anything to collect.
     fn condemn(&mut self, newest: &Newest, has_begun: &mut bool) -> Result<bool, CollectError> {
         let live = self.live()?;
-        if self.options.spares_replaced && live.has_replaced(self.context.repository) {
-            return Err(CollectError::Replaced);
-        }
         let (mut survey, mut marked) = self.mark(&live, &HashSet::new(), &HashSet::new(), None)?;
         let Context { repository, monitor, interrupt, .. } = self.context;
         let wasteful = self.wasteful(&survey, &marked)?;

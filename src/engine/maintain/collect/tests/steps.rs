@@ -14,7 +14,7 @@ use crate::repo::epoch_store;
 use crate::repo::forget::{self, DecisionKind, Decisions};
 use crate::repo::open::OpenError;
 use crate::repo::session::SessionError;
-use crate::repo::snapshot;
+use crate::repo::snapshot::{self, Snapshot};
 use crate::repo::visible::{Return, Visibility};
 use crate::store::BlockingStore as _;
 
@@ -259,4 +259,20 @@ fn only_the_machine_with_an_unfinished_prune_may_accept_snapshots_without_condit
     admit(world.machine).unwrap();
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().ending, Ending::Done);
     assert!(world.is_whole(&new.id));
+}
+
+#[test]
+fn a_writer_cannot_pass_its_snapshot_off_as_a_version_of_another() {
+    let world = World::new();
+    let repository = world.plain();
+    world.back_up(&repository, &[1]).unwrap();
+    world.back_up(&world.writer("thief"), &[2]).unwrap();
+    let listed = snapshot::list(&world.client(), world.keyring()).unwrap();
+    let [own, thiefs] = [0, 1].map(|at| listed[at].snapshot.as_ref().unwrap().clone());
+    let origin = Some(own.original(repository.id()));
+    let version = |of: &Snapshot, faults| Snapshot { origin, faults, id: thiefs.id, ..of.clone() };
+    let has_lost_more = |one: &Snapshot, other: &Snapshot| one.has_lost_more_than(other, repository.id());
+    assert!(has_lost_more(&version(&own, 5), &own));
+    assert!(!has_lost_more(&version(&thiefs, 5), &own), "it would undelete the other");
+    assert!(!has_lost_more(&version(&own, 5), &version(&thiefs, 0)), "it would displace the other");
 }
