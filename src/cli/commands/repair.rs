@@ -9,6 +9,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::{opening, replicas, versions};
 use crate::maintain::repair::{RepairReport, repair_index};
+use crate::repo::damage;
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
@@ -50,7 +51,13 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let report = repair_index(&repository, &progress, context.interrupt()?, args.dry_run, SystemClock.now())?;
     progress.finish();
     let mut damaged = Vec::new();
-    let searched = snapshots::repair(context, &repository, args.dry_run || !args.snapshots, &mut damaged);
+    // Losses that a person has accepted are no failure, and the search cannot tell them from others.
+    let searches = args.snapshots || damage::load(&repository).accepted.is_empty();
+    let searched = if searches {
+        snapshots::repair(context, &repository, args.dry_run || !args.snapshots, &mut damaged)
+    } else {
+        Ok(())
+    };
     if !context.output.json {
         show(context, args, &report)?;
         if args.snapshots {

@@ -42,7 +42,7 @@ impl Walk<'_> {
     /// Records the fault and privileges of a directory, unless it only leads to the selection.
     fn note_directory(&mut self, entry: &Entry, is_way: bool, is_empty: bool) {
         // Patterns might have selected something in a directory of which the snapshot has nothing.
-        if !is_way || is_empty {
+        if !is_way || is_empty && self.patterns.may_select_below(&self.path) {
             self.note_fault(entry);
         }
         if !is_way {

@@ -8,6 +8,8 @@ use crate::restore::options::Selection;
 pub struct Patterns {
     include: filter::Patterns,
     exclude: filter::Patterns,
+    /// The include patterns as they were written.
+    texts: Vec<String>,
     /// The path in the snapshot that becomes the target.
     above: Vec<u8>,
 }
@@ -27,7 +29,7 @@ impl Patterns {
     pub fn new(selection: &Selection) -> Result<Self, FilterError> {
         let (include, exclude) = (&selection.include, &selection.exclude);
         let (include, exclude) = (filter::Patterns::new(include)?, filter::Patterns::new(exclude)?);
-        Ok(Self { include, exclude, above: Vec::new() })
+        Ok(Self { include, exclude, texts: selection.include.clone(), above: Vec::new() })
     }
 
     /// Sets the path in the snapshot that becomes the target.
@@ -51,6 +53,19 @@ impl Patterns {
 
     pub fn excludes(&self, path: &[u8], is_dir: bool) -> bool {
         self.has(&self.exclude, path, is_dir)
+    }
+
+    /// False if no include pattern can match below the directory `path`, because each names another place.
+    pub fn may_select_below(&self, path: &[u8]) -> bool {
+        let leads_into = |text: &str, path: &[u8]| {
+            let literal = text.split('/').take_while(|name| !name.contains(['*', '?', '[', '{', '\\']));
+            let names = literal.filter(|name| !name.is_empty()).map(str::as_bytes);
+            names.zip(path.split(|byte| *byte == b'/').skip(1)).all(|(wanted, name)| wanted == name)
+        };
+        let whole = [&self.above, path].concat();
+        let may_match =
+            |text: &String| !text.starts_with('/') || leads_into(text, path) || leads_into(text, &whole);
+        self.texts.iter().any(may_match)
     }
 
     /// Include patterns that match nothing in the snapshot.
@@ -85,6 +100,15 @@ mod tests {
         let own = |list: &[&str]| list.iter().map(|text| (*text).to_owned()).collect();
         let selection = Selection { include: own(include), exclude: own(exclude), ..Selection::default() };
         Patterns::new(&selection).unwrap()
+    }
+
+    #[test]
+    fn a_pattern_for_another_place_selects_nothing_below_a_directory() {
+        for (text, may) in
+            [("*.conf", true), ("/boot/grub/*", true), ("/*/grub", true), ("/usr/share", false)]
+        {
+            assert_eq!(patterns(&[text], &[]).may_select_below(b"/boot"), may, "{text}");
+        }
     }
 
     #[test]
