@@ -21,7 +21,7 @@ use crate::notify::entry::State;
 use crate::notify::outbox::Outbox;
 use crate::plan::apply::cut_off::{InterruptedRun, cut_off};
 use crate::repo::open::Repository;
-use crate::repo::snapshot;
+use crate::repo::visible;
 use crate::runbook::runs::Runs;
 use crate::sys::clock::SystemClock;
 use crate::text::escape::shell;
@@ -167,7 +167,7 @@ fn ask(context: &Context, job: &JobSettings, title: &str) -> Result<(), Failure>
 
 /// Records the snapshots that `repository` has now.
 pub fn learn(context: &Context, repository: &Repository, title: &str) -> Result<(), Failure> {
-    let listed = snapshot::list(repository.client(), repository.keyring())?;
+    let listed = visible::list(repository.client(), repository.keyring())?;
     let snapshots: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
     let packs = repository.client().list("packs/")?;
     let bytes = packs.iter().map(|pack| pack.size).sum();

@@ -10,8 +10,9 @@ use crate::cli::settings::check::check;
 use crate::drill::prepare::FILES;
 use crate::drill::record::{Rehearsal, Verdict};
 use crate::repo::choose::SnapshotList;
+use crate::repo::layout::host_for_key;
 use crate::repo::open::Repository;
-use crate::repo::snapshot::{Snapshot, host_for_key};
+use crate::repo::snapshot::Snapshot;
 use crate::runbook::library;
 use crate::text::escape;
 

@@ -23,7 +23,7 @@ use crate::notify::entry::Entry;
 use crate::notify::event::Outcome;
 use crate::notify::model::Rule;
 use crate::notify::notifier::Raised;
-use crate::repo::snapshot::host_for_key;
+use crate::repo::layout::host_for_key;
 use crate::sys::clock::SystemClock;
 use crate::sys::{process, terminal};
 use crate::text::format;

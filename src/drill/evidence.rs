@@ -17,8 +17,9 @@ use crate::drill::record::{Drill, Verdict};
 use crate::repo::certificate::{Certificate, SignedCertificate};
 use crate::repo::config::{Fingerprint, PublicHalves};
 use crate::repo::evidence::{Audience, EVIDENCE_PREFIX, EvidenceError, New, key, put};
+use crate::repo::layout::host_for_key;
 use crate::repo::open::Repository;
-use crate::repo::snapshot::{host_for_key, snapshot_key};
+use crate::repo::snapshot::snapshot_key;
 use crate::store::key::Key;
 
 pub const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";

@@ -18,7 +18,8 @@ use crate::plan::file::model::{PlanFile, TargetKind};
 use crate::repo::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::choose::{host_of, series};
 use crate::repo::read::IndexedRepository;
-use crate::repo::snapshot::{self, Snapshot};
+use crate::repo::snapshot::Snapshot;
+use crate::repo::visible;
 use crate::restore::options::Sample;
 use crate::sys::process;
 
@@ -182,7 +183,7 @@ pub fn of_plan(
     let repository = context.indexed.repository();
     for pinned in &plan.content.snapshots {
         rehearsal.snapshots.push(Tested { id: pinned.id, host: pinned.host.clone(), time: pinned.time });
-        let found = snapshot::find(repository.client(), repository.keyring(), &pinned.id.to_string());
+        let found = visible::find(repository.client(), repository.keyring(), &pinned.id.to_string());
         let steps = plan.content.steps.iter().filter(|step| step.snapshot == pinned.id);
         for one in found.map_err(PlanError::Snapshot)?.attachments {
             if one.kind == KIND_DATABASE && steps.clone().any(|step| database_of(step) == Some(&one.name)) {

@@ -20,7 +20,7 @@ use crate::plan::artefact::{Files, Plan, Step, Work};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 use crate::plan::files;
-use crate::repo::snapshot;
+use crate::repo::visible;
 use crate::restore::options::literal_pattern;
 use crate::restore::owners::Resolver;
 use crate::restore::repository::{RepositorySource, origin_of};
@@ -123,7 +123,7 @@ pub fn examine(
 ) -> Result<(), DrillError> {
     context.monitor.event(Event::Stage("comparing"));
     let repository = context.indexed.repository();
-    let found = snapshot::find(repository.client(), repository.keyring(), &step.snapshot.to_string());
+    let found = visible::find(repository.client(), repository.keyring(), &step.snapshot.to_string());
     let snapshot = found.map_err(PlanError::Snapshot)?;
     let root = &plan.content.target.root;
     let mut options = files::options(root, files, context.scratch, context.indexed, None);

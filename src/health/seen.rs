@@ -123,8 +123,9 @@ mod tests {
     use super::Seen;
     use crate::base::time::Timestamp;
     use crate::health::snapshots::snapshot;
+    use crate::repo::snapshot::Machine;
     use crate::repo::snapshot::Snapshot;
-    use crate::repo::twins::{self, Machine};
+    use crate::repo::twins;
 
     /// A backup of the job `home` on `web`, by the machine `id` that made its first one on day `since`.
     fn made(day: i64, id: &str, since: i64) -> Snapshot {

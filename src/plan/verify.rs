@@ -7,7 +7,8 @@ use crate::plan::build::look;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 use crate::repo::read::IndexedRepository;
-use crate::repo::snapshot::{self, SnapshotError};
+use crate::repo::snapshot::SnapshotError;
+use crate::repo::visible;
 use crate::system::action::Place;
 
 /// Lists what has changed since the plan was built; empty if the plan is still valid. If a run has started
@@ -25,7 +26,7 @@ pub fn changes(plan: &Plan, indexed: &IndexedRepository, is_begun: bool) -> Resu
         return Ok(changes);
     }
     for pinned in &content.snapshots {
-        match snapshot::find(repository.client(), repository.keyring(), &pinned.id.to_string()) {
+        match visible::find(repository.client(), repository.keyring(), &pinned.id.to_string()) {
             Ok(found) if found.time == pinned.time && found.host == pinned.host => {}
             Ok(_) => changes.push(format!("the snapshot {} has changed", pinned.id.short())),
             Err(error @ SnapshotError::Store(_)) => return Err(error.into()),

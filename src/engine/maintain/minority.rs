@@ -15,9 +15,10 @@ use crate::maintain::collect::lost;
 use crate::maintain::collect::mark::{Choice, mark};
 use crate::pack::reader::{pack_key, pack_name};
 use crate::repo::forget::{self, DecisionKind};
-use crate::repo::open::{Repository, Survey};
+use crate::repo::open::Repository;
 use crate::repo::session::SESSIONS_PREFIX;
 use crate::repo::snapshot::{self, Snapshot, snapshot_key};
+use crate::repo::survey::Survey;
 use crate::repo::visible::Visibility;
 use crate::repo::{epoch_store, spare};
 

@@ -19,15 +19,17 @@ use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::segments::{self, Sound};
 use crate::pack::directory::Directory;
 use crate::pack::reader::pack_key;
-use crate::repo::config::{CONFIG_KEY, generations};
+use crate::repo::config::generations;
 use crate::repo::copies::compare_spare;
 use crate::repo::damage::BadPack;
 use crate::repo::forget::{DecisionKind, Decisions, decide};
+use crate::repo::layout::{self, CONFIG_KEY};
 use crate::repo::leftovers::leftovers;
-use crate::repo::open::{OpenError, Repository, Survey, gone_packs};
+use crate::repo::open::{OpenError, Repository};
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 use crate::repo::spare::{self, Pair};
-use crate::repo::{epoch_store, forget, init};
+use crate::repo::survey::{Survey, gone_packs};
+use crate::repo::{epoch_store, init};
 use crate::store::key::Key;
 
 /// The result of a repair, or of its dry run.
@@ -81,7 +83,7 @@ pub fn repair_small(
             }
             Pair::Lost if name == CONFIG_KEY && is_dry_run => {}
             Pair::Lost if name == CONFIG_KEY => init::rebuild_config(repository)?,
-            Pair::Lost if name.starts_with(forget::PREFIX) => {
+            Pair::Lost if name.starts_with(layout::DECISIONS_PREFIX) => {
                 report.decisions_dropped += 1;
                 if !is_dry_run {
                     report.snapshots_returned += drop_decision(repository, &key, now)?;

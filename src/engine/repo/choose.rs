@@ -11,10 +11,10 @@ use crate::base::ids::SnapshotId;
 use crate::base::moment;
 use crate::base::time::Timestamp;
 use crate::repo::choose::name::{Base, Filter, SnapshotName};
-use crate::repo::clock;
 use crate::repo::keyring::Keyring;
-use crate::repo::snapshot::{self, Snapshot, SnapshotError};
+use crate::repo::snapshot::{Snapshot, SnapshotError};
 use crate::repo::twins;
+use crate::repo::{clock, visible};
 use crate::store::client::Client;
 use crate::text::format;
 
@@ -56,7 +56,7 @@ pub struct Chosen {
 impl SnapshotList {
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, SnapshotError> {
         let mut shelf = Self::default();
-        let (listed, revoked) = snapshot::list_with_revoked(client, keyring)?;
+        let (listed, revoked) = visible::list_with_revoked(client, keyring)?;
         shelf.revoked = revoked;
         for entry in listed {
             match entry.snapshot {
@@ -234,7 +234,7 @@ pub fn choose(
                 && name.job.is_none()
                 && Filter { machine: None, ..filter.clone() } == Filter::default() =>
         {
-            let snapshot = snapshot::find(client, keyring, digits)?;
+            let snapshot = visible::find(client, keyring, digits)?;
             Ok(Chosen { snapshot, note: None, warning: None, damage: None })
         }
         _ => SnapshotList::read(client, keyring)?.choose(name, filter, now),

@@ -20,6 +20,7 @@ use crate::base::time::Timestamp;
 use crate::base::{hex, limits};
 use crate::crypto::sign::{PublicKey, SigningKey, signature_from_text, signature_to_text};
 use crate::crypto::x25519::Recipient;
+use crate::repo::layout::CONFIG_KEY;
 use crate::repo::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -33,7 +34,6 @@ pub use crate::repo::config::fingerprint::Fingerprint;
 
 /// The format version that this release reads and writes.
 pub const FORMAT_VERSION: u32 = 1;
-pub const CONFIG_KEY: &str = "config";
 pub const GENERATIONS_MAX: usize = 1000;
 const SIGN_CONTEXT: &str = "config";
 const SECOND: Duration = Duration::from_secs(1);
@@ -368,11 +368,12 @@ mod tests {
 
     use bytes::Bytes;
 
-    use super::{CONFIG_KEY, ChunkerSpec, Config, ConfigError, SIGN_CONTEXT, json_line};
+    use super::{ChunkerSpec, Config, ConfigError, SIGN_CONTEXT, json_line};
     use crate::base::error_kind::ErrorKind;
     use crate::base::time::Timestamp;
     use crate::crypto::sign::{SigningKey, signature_to_text};
     use crate::repo::keyring::Keyring;
+    use crate::repo::layout::CONFIG_KEY;
     use crate::store::client::Client;
     use crate::store::key::Key;
     use crate::store::memory::MemoryStore;

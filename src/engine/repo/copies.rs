@@ -4,28 +4,24 @@
 //! store then replaces the damaged copies with the intact one.
 
 use std::ops::Range;
-use std::sync::PoisonError;
 
 use bytes::Bytes;
 
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
-use crate::base::limits;
 use crate::index::rows::PackRow;
 use crate::index::segment::{decode_segment, segment_name};
 use crate::pack::directory::Directory;
-use crate::pack::reader::{PackReader, chunk_id, pack_key, pack_name};
+use crate::pack::reader::{PackReader, chunk_id, pack_name};
 use crate::repo::config::Config;
 use crate::repo::evidence::{self, EVIDENCE_PREFIX, EvidenceError, RUNBOOKS_PREFIX};
 use crate::repo::keyring::{KeyError, Keyring};
 use crate::repo::publisher::verify_segment;
-use crate::repo::read::IndexedRepository;
-use crate::repo::slots::certificates;
+use crate::repo::slots::companions;
 use crate::repo::spare::Pair;
-use crate::repo::{epoch, epoch_store, forget, slots, snapshot, spare};
+use crate::repo::{epoch, epoch_store, forget, layout, snapshot, spare};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
-use crate::store::rescue::Rescued;
 
 /// The result of verifying one copy of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -65,13 +61,13 @@ pub fn verdict(
     if let Some(Ok(original)) = spare::original_of(text).map(Key::new) {
         return of(spare::decode(&original, body).is_some());
     }
-    if text.starts_with(slots::PREFIX) {
-        return certificates::is_sound(keyring, text, body).map_or(Verdict::Unknown, of);
+    if text.starts_with(layout::KEYS_PREFIX) {
+        return companions::is_sound(keyring, text, body).map_or(Verdict::Unknown, of);
     }
     if text.starts_with(epoch::PREFIX) {
         return of(epoch_store::is_sound(keyring, text, body));
     }
-    if text.starts_with(forget::PREFIX) {
+    if text.starts_with(layout::DECISIONS_PREFIX) {
         return of(forget::decode(keyring, key, body).is_ok());
     }
     if segment_name(text).is_some() {
@@ -126,46 +122,4 @@ pub fn sound_directory(
     let is_right = |kind, id: &ChunkId, chunk: &[u8]| kind == row.kind && chunk_id(&chunk_key, chunk) == *id;
     let reader = PackReader::open(identities, row.sealed_len, fetch);
     Ok(reader.and_then(|reader| reader.read_whole(&mut fetch, is_right)).ok())
-}
-
-impl IndexedRepository {
-    /// Calls `read` on another replica's copy of a damaged pack. Prefers an intact copy, which then replaces
-    /// the damaged ones; otherwise uses the first copy on which `read` succeeds.
-    pub fn from_copies<T>(
-        &self,
-        pack: &PackRow,
-        read: impl Fn(&PackReader, &mut dyn FnMut(Range<u64>) -> Result<Bytes, StoreError>) -> Option<T>,
-    ) -> Option<T> {
-        let client = self.repository().client();
-        if !has_copies(client) {
-            return None;
-        }
-        let key = Key::new(pack_key(&pack.name)).ok()?;
-        let identities = self.identities(pack.kind).ok()?;
-        let look = |body: &Bytes| {
-            let mut fetch = |range| slice(&key, body, range);
-            let reader = PackReader::open(identities, pack.sealed_len, fetch).ok()?;
-            read(&reader, &mut fetch)
-        };
-        let _rescuing = self.rescuing.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(body) = self.rescued_pack(&pack.name)
-            && let Some(found) = look(&body)
-        {
-            return Some(found);
-        }
-        let is_good = |body: &Bytes| {
-            let row = |_: &PackName| Some(*pack);
-            verdict(self.repository().keyring(), &row, &key, body) == Verdict::Good
-        };
-        if let Some(Rescued { body, .. }) = client.rescue(&key, pack.sealed_len, &is_good) {
-            self.keep_rescued(pack.name, body.clone());
-            return look(&body);
-        }
-        let mut found = None;
-        client.each_copy(&key, limits::PACK_MAX_BYTES, |body| {
-            found = look(&body);
-            found.is_some()
-        });
-        found
-    }
 }

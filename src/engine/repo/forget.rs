@@ -20,6 +20,7 @@ use crate::base::time::Timestamp;
 use crate::crypto::derive::random_bytes;
 use crate::repo::epoch_store::EpochError;
 use crate::repo::keyring::{KeyError, Keyring};
+use crate::repo::layout::DECISIONS_PREFIX;
 use crate::repo::record::{self, RecordError};
 use crate::repo::spare;
 use crate::store::client::Client;
@@ -28,7 +29,6 @@ use crate::store::key::Key;
 use crate::store::refetch::Unread;
 use crate::sys::parallel;
 
-pub const PREFIX: &str = "decisions/";
 /// The value of the record's `schema` field.
 pub const SCHEMA: &str = "lifeboat.decision/1";
 const SIGN_CONTEXT: &str = "decision";
@@ -98,7 +98,7 @@ impl Decisions {
     /// Reads all decisions. Those not signed by a maintainer are ignored.
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, DecisionError> {
         let (mut all, mut damaged) = (Vec::new(), Vec::new());
-        let listed = client.list(PREFIX).map_err(DecisionError::Store)?;
+        let listed = client.list(DECISIONS_PREFIX).map_err(DecisionError::Store)?;
         let names = spare::doubled(listed.iter().map(|meta| meta.key.as_str()));
         let keys: Vec<Key> =
             names.into_iter().map(Key::new).collect::<Result<_, _>>().map_err(DecisionError::Store)?;
@@ -218,7 +218,7 @@ pub fn decide(
 
 /// The object name of the decision `name`.
 pub fn name_of(name: &SnapshotId) -> String {
-    format!("{PREFIX}{name}")
+    format!("{DECISIONS_PREFIX}{name}")
 }
 
 /// Reads a decision; `None` if it was not signed by a maintainer.
@@ -230,7 +230,7 @@ fn read_one(client: &Client, keyring: &Keyring, key: &Key) -> Result<Option<Deci
 pub fn decode(keyring: &Keyring, key: &Key, body: &[u8]) -> Result<Option<Decision>, String> {
     let (decision, certificate) =
         record::decode::<Decision>(keyring, SIGN_CONTEXT, body).map_err(|error| error.to_string())?;
-    if key.as_str().strip_prefix(PREFIX) != Some(decision.name.to_string().as_str()) {
+    if key.as_str().strip_prefix(DECISIONS_PREFIX) != Some(decision.name.to_string().as_str()) {
         return Err("it is a copy of another decision".to_owned());
     }
     Ok((certificate.role >= Role::Maintainer).then_some(decision))

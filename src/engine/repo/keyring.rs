@@ -16,8 +16,8 @@ use crate::index::trust::Publisher;
 use crate::repo::certificate::ANY_HOST;
 use crate::repo::certificate::{Certificate, SignedCertificate};
 use crate::repo::config::{ChunkerSpec, Config, Generation, PublicHalves, RepositoryId};
+use crate::repo::layout::host_for_key;
 use crate::repo::slots::contents::{Contents, GenerationKeys, IdentityField};
-use crate::repo::snapshot::host_for_key;
 
 pub use crate::repo::keyring::error::KeyError;
 pub(crate) use crate::repo::keyring::issue::restorer_contents;

@@ -6,8 +6,8 @@
 use std::collections::{BTreeSet, HashSet};
 
 use crate::base::ids::SnapshotId;
-use crate::repo::config::CONFIG_KEY;
 use crate::repo::forget::{DecisionError, Decisions};
+use crate::repo::layout::{self, CONFIG_KEY};
 use crate::repo::open::Repository;
 use crate::repo::{epoch, epoch_store, forget, rotate, slots, snapshot, spare};
 use crate::store::ObjectMeta;
@@ -21,7 +21,7 @@ pub fn leftovers(repository: &Repository, listed: &[ObjectMeta]) -> Result<BTree
     let has = |prefix: &str| left.iter().any(|name| name.starts_with(prefix));
     let newest = if has(epoch::PREFIX) { Some(epoch_store::newest(client, keyring)?.epoch) } else { None };
     let mut spent: Vec<String> = Vec::new();
-    if has(forget::PREFIX) {
+    if has(layout::DECISIONS_PREFIX) {
         let stored: HashSet<SnapshotId> =
             names.iter().filter_map(|name| snapshot::parse_key(name)).map(|(_, id)| id).collect();
         let decisions = Decisions::read(client, keyring)?;

@@ -1,6 +1,5 @@
 //! Floor 5: the repository: config, keys, sessions, snapshots, trees. Its format is specified in FORMAT.md.
 
-mod ahead;
 pub mod attachment;
 pub mod author;
 pub mod certificate;
@@ -17,6 +16,7 @@ pub mod evidence;
 pub mod forget;
 pub mod init;
 pub mod keyring;
+pub mod layout;
 pub mod leftovers;
 pub mod links;
 pub mod lookup;
@@ -28,13 +28,12 @@ pub mod read;
 pub mod record;
 pub mod revoke;
 pub mod rotate;
-mod salvage;
-mod search;
 pub mod session;
 pub mod slots;
 pub mod snapshot;
 pub mod spare;
 pub mod sqlite;
+pub mod survey;
 pub mod tree;
 pub mod twins;
 pub mod verified;

@@ -2,6 +2,10 @@
 //!
 //! Recent blocks are kept in memory, because chunks of the same block are usually needed together.
 
+mod ahead;
+mod salvage;
+mod search;
+
 use std::collections::{BTreeSet, HashMap, VecDeque};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -17,10 +21,10 @@ use crate::crypto::x25519::Identity;
 use crate::index::cache::{Index, IndexError};
 use crate::index::rows::{Location, PackRow};
 use crate::pack::reader::{PackError, PackReader, chunk_id, pack_key};
-use crate::repo::ahead::ReadAhead;
 use crate::repo::damage::KnownDamage;
 use crate::repo::keyring::KeyError;
 use crate::repo::open::Repository;
+use crate::repo::read::ahead::ReadAhead;
 use crate::repo::tree::{self, ChunkList, Entry, LeftOut, TreeError};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -86,15 +90,15 @@ pub struct IndexedRepository {
     meta_key: Secret32,
     readers: Mutex<HashMap<PackName, Arc<PackReader>>>,
     blocks: Mutex<BlockCache>,
-    pub(super) ahead: ReadAhead,
+    ahead: ReadAhead,
     /// The last pack that was damaged in one replica and intact in another.
     rescued: Mutex<Option<(PackName, Bytes)>>,
     /// The most recently salvaged block.
-    pub(super) salvaged: Mutex<Option<((PackName, u32), Bytes)>>,
+    salvaged: Mutex<Option<((PackName, u32), Bytes)>>,
     /// Held while replicas are compared, so that other threads wait and reuse the result.
-    pub(super) rescuing: Mutex<()>,
+    rescuing: Mutex<()>,
     /// True after searching all packs for chunks that are not in the index.
-    pub(super) searched: Mutex<bool>,
+    searched: Mutex<bool>,
 }
 
 #[derive(Default)]
@@ -220,11 +224,11 @@ impl IndexedRepository {
         Ok(reader)
     }
 
-    pub(super) fn knows_header(&self, pack: &PackName) -> bool {
+    fn knows_header(&self, pack: &PackName) -> bool {
         self.readers.lock().unwrap_or_else(PoisonError::into_inner).contains_key(pack)
     }
 
-    pub(super) fn keep_header(&self, pack: PackName, reader: &Arc<PackReader>) {
+    fn keep_header(&self, pack: PackName, reader: &Arc<PackReader>) {
         let mut readers = self.readers.lock().unwrap_or_else(PoisonError::into_inner);
         if readers.len() >= READERS_MAX {
             readers.clear();
@@ -379,7 +383,7 @@ impl IndexedRepository {
         *self.blocks.lock().unwrap_or_else(PoisonError::into_inner) = BlockCache::default();
     }
 
-    pub(super) fn keep(&self, key: (PackName, u32), block: &Bytes) {
+    fn keep(&self, key: (PackName, u32), block: &Bytes) {
         let mut cache = self.blocks.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(old) = cache.blocks.insert(key, block.clone()) {
             cache.bytes = cache.bytes + block.len() - old.len();
@@ -451,7 +455,7 @@ impl IndexedRepository {
     }
 }
 
-pub(super) fn pack_row(location: &Location) -> PackRow {
+fn pack_row(location: &Location) -> PackRow {
     PackRow { name: location.pack, kind: location.kind, sealed_len: location.pack_len }
 }
 

@@ -12,9 +12,10 @@ use crate::crypto::sealed;
 use crate::crypto::sign::PublicKey;
 use crate::repo::config::{GENERATIONS_MAX, Generation, PublicHalves, generations};
 use crate::repo::keyring::Keyring;
+use crate::repo::layout::KEYS_PREFIX;
 use crate::repo::slots::certificates::{certificate_of, is_renewal, renewal_key};
 use crate::repo::slots::contents::{GenerationKeys, Renewal};
-use crate::repo::slots::{PREFIX, SlotError, list_slots};
+use crate::repo::slots::{SlotError, list_slots};
 use crate::repo::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -71,7 +72,7 @@ pub fn rotate(
 
 /// Deletes the key files of earlier rotations; the newest files include their keys.
 fn clear_away(client: &Client, newest: &Generation) -> Result<(), SlotError> {
-    let listed = client.list(PREFIX).map_err(store_error)?;
+    let listed = client.list(KEYS_PREFIX).map_err(store_error)?;
     for key in spare::doubled(listed.iter().map(|meta| meta.key.as_str())) {
         if is_outdated(key, newest) {
             Key::new(key).and_then(|key| spare::delete(client, &key)).map_err(store_error)?;
@@ -83,7 +84,7 @@ fn clear_away(client: &Client, newest: &Generation) -> Result<(), SlotError> {
 /// True if `key` names a slot's key file from a rotation other than `newest`.
 pub fn is_outdated(key: &str, newest: &Generation) -> bool {
     let own = renewal_key("", newest);
-    is_renewal(key) && own.is_ok_and(|own| !key.ends_with(own.as_str().trim_start_matches(PREFIX)))
+    is_renewal(key) && own.is_ok_and(|own| !key.ends_with(own.as_str().trim_start_matches(KEYS_PREFIX)))
 }
 
 fn store_error(source: StoreError) -> SlotError {

@@ -18,6 +18,7 @@ use crate::crypto::derive::random_bytes;
 use crate::index::segment::{self, SegmentError, SegmentHeader, SegmentRows};
 use crate::repo::epoch_store::{self, EpochError, Standing};
 use crate::repo::keyring::{KeyError, Keyring};
+use crate::repo::layout;
 use crate::repo::record::{self, RecordError};
 use crate::repo::snapshot::{self, Snapshot, SnapshotError};
 use crate::store::client::Client;
@@ -39,7 +40,7 @@ pub struct SessionRecord {
 }
 
 pub fn session_key(host: &str, id: &SnapshotId) -> String {
-    format!("{SESSIONS_PREFIX}{}/{id}", snapshot::host_for_key(host))
+    format!("{SESSIONS_PREFIX}{}/{id}", layout::host_for_key(host))
 }
 
 /// Parses a session record's key into host and id.

@@ -5,6 +5,7 @@
 //! pairs.
 
 pub mod certificates;
+pub mod companions;
 pub mod contents;
 mod error;
 pub mod export;
@@ -24,7 +25,9 @@ use crate::crypto::identities::recipient_kind;
 use crate::crypto::prompts::Prompts;
 use crate::crypto::recipients::SlotRecipient;
 use crate::repo::keyring::Keyring;
-use crate::repo::slots::certificates::{delete_companions, store_certificate};
+use crate::repo::layout::KEYS_PREFIX;
+use crate::repo::slots::certificates::store_certificate;
+use crate::repo::slots::companions::delete_companions;
 use crate::repo::slots::contents::Contents;
 use crate::repo::slots::name::SlotName;
 use crate::repo::spare;
@@ -33,7 +36,6 @@ use crate::store::key::Key;
 
 pub use crate::repo::slots::error::SlotError;
 
-pub(in crate::repo) const PREFIX: &str = "keys/";
 const SUFFIX: &str = ".age";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -61,7 +63,8 @@ pub struct NewSlot<'a> {
 /// Lists all slots of a store, sorted by name, without reading them. Omits removed slots that linger on a
 /// replica.
 pub fn list_slots(client: &Client) -> Result<Vec<SlotInfo>, SlotError> {
-    let mut objects = client.list(PREFIX).map_err(|source| SlotError::List { source: Box::new(source) })?;
+    let mut objects =
+        client.list(KEYS_PREFIX).map_err(|source| SlotError::List { source: Box::new(source) })?;
     let removed = removal::remains(client, objects.iter().map(|meta| meta.key.as_str()));
     objects.retain(|meta| slot_name(meta.key.as_str()).is_none_or(|slot| !removed.contains_key(slot)));
     let slots = objects.into_iter().filter_map(|object| {
@@ -74,14 +77,14 @@ pub fn list_slots(client: &Client) -> Result<Vec<SlotInfo>, SlotError> {
 
 /// The slot name in `key`; `None` if `key` is not a slot.
 pub fn slot_name(key: &str) -> Option<&str> {
-    key.strip_prefix(PREFIX)?.strip_suffix(SUFFIX)
+    key.strip_prefix(KEYS_PREFIX)?.strip_suffix(SUFFIX)
 }
 
 /// Whether `key`, which has only its spare copy in `listed`, belongs to a deliberately removed slot. The last
 /// restorer slot cannot be removed, so if no restorer slot is left, the slot is assumed lost instead.
 pub fn is_removed(key: &str, listed: &HashSet<&str>) -> bool {
-    let slot = key.strip_prefix(PREFIX).and_then(|name| name.rsplit_once('.')).map(|(slot, _)| slot);
-    let is_gone = slot.is_some_and(|slot| !listed.contains(&*format!("{PREFIX}{slot}{SUFFIX}")));
+    let slot = key.strip_prefix(KEYS_PREFIX).and_then(|name| name.rsplit_once('.')).map(|(slot, _)| slot);
+    let is_gone = slot.is_some_and(|slot| !listed.contains(&*format!("{KEYS_PREFIX}{slot}{SUFFIX}")));
     is_gone && listed.iter().any(|key| is_restorer_slot(key))
 }
 
@@ -179,7 +182,7 @@ impl SlotName {
 }
 
 pub(in crate::repo) fn slot_key(name: &str) -> Result<Key, SlotError> {
-    Key::new(format!("{PREFIX}{name}{SUFFIX}"))
+    Key::new(format!("{KEYS_PREFIX}{name}{SUFFIX}"))
         .map_err(|source| SlotError::Store { slot: name.into(), source: Box::new(source) })
 }
 

@@ -17,10 +17,9 @@ use crate::repo::certificate::Certificate;
 use crate::repo::config::RepositoryId;
 use crate::repo::forget::DecisionError;
 use crate::repo::keyring::{KeyError, Keyring};
+use crate::repo::layout::host_for_key;
 use crate::repo::record::{self, RecordError};
 use crate::repo::tree::{ChunkList, parse_id, spell_id};
-use crate::repo::twins::{self, Machine};
-use crate::repo::visible::Visibility;
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -147,6 +146,17 @@ impl Snapshot {
             (self.believed_origin(), Some(self.id))
         }
     }
+}
+
+/// The machine that made a snapshot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Machine {
+    pub id: String,
+    /// When the machine made its first snapshot.
+    pub since: Timestamp,
+    /// The original sequence number. Unlike `Snapshot::sequence`, it is preserved in copies.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub sequence: Option<u64>,
 }
 
 /// Identifies a snapshot of any repository.
@@ -303,7 +313,7 @@ pub fn parse_key(key: &str) -> Option<(&str, SnapshotId)> {
 
 /// Picks the snapshots out of `metas`. If an id appears under several hosts, keeps only the host whose hash
 /// the id contains. Older ids are fully random and belong to no host.
-fn objects(metas: Vec<ObjectMeta>) -> Vec<(Key, String, SnapshotId)> {
+pub(super) fn objects(metas: Vec<ObjectMeta>) -> Vec<(Key, String, SnapshotId)> {
     let named = |meta: ObjectMeta| {
         let (host, id) = parse_key(meta.key.as_str())?;
         Some((meta.key.clone(), host.to_owned(), id))
@@ -314,16 +324,6 @@ fn objects(metas: Vec<ObjectMeta>) -> Vec<(Key, String, SnapshotId)> {
     let owned: HashSet<SnapshotId> = owned.collect();
     found.retain(|(_, host, id)| belongs(host, id) || !owned.contains(id));
     found
-}
-
-/// Sanitises a host name for use in an object key: invalid characters become `_`.
-pub fn host_for_key(name: &str) -> String {
-    let clean = |c: char| if c.is_ascii_alphanumeric() || ".-_".contains(c) { c } else { '_' };
-    let text: String = name.chars().take(limits::HOST_NAME_MAX_BYTES).map(clean).collect();
-    match text.trim_start_matches('.') {
-        "" => "unnamed".to_owned(),
-        text => text.to_owned(),
-    }
 }
 
 /// The object of `snapshot`: signed, compressed, padded, and encrypted for the meta recipient.
@@ -358,7 +358,13 @@ pub fn decode(
 }
 
 /// Fetches and decodes a snapshot. Also returns the object's hash, or zeros if nothing was fetched.
-fn read_object(client: &Client, keyring: &Keyring, key: &Key, host: &str, id: &SnapshotId) -> ReadObject {
+pub(super) fn read_object(
+    client: &Client,
+    keyring: &Keyring,
+    key: &Key,
+    host: &str,
+    id: &SnapshotId,
+) -> ReadObject {
     let hash = Cell::new(ObjectHash([0; 32]));
     // An insufficient role is not damage, so it must not trigger a refetch.
     let decode = |object: &Bytes| {
@@ -378,30 +384,6 @@ fn read_object(client: &Client, keyring: &Keyring, key: &Key, host: &str, id: &S
 
 /// A snapshot's object: its hash and its contents.
 type ReadObject = (ObjectHash, Result<Snapshot, SnapshotError>);
-
-/// The visible snapshots, oldest first; damaged ones at the end.
-pub fn list(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotError> {
-    Ok(list_with_revoked(client, keyring)?.0)
-}
-
-/// Like [`list`], but also returns the host of each snapshot that is void because its key was removed.
-pub fn list_with_revoked(
-    client: &Client,
-    keyring: &Keyring,
-) -> Result<(Vec<Listed>, Vec<String>), SnapshotError> {
-    keyring.meta_identities("listing snapshots")?;
-    let visibility = Visibility::read(client, keyring)?;
-    let (mut listed, mut revoked) = (list_all(client, keyring)?, Vec::new());
-    listed.retain(|entry| match &entry.snapshot {
-        Ok(snapshot) => {
-            revoked.extend(visibility.is_revoked(snapshot).then(|| snapshot.host.clone()));
-            visibility.shows(snapshot)
-        }
-        Err(_) => !visibility.decisions.is_forgotten(&entry.id),
-    });
-    twins::tell_apart(listed.iter_mut().filter_map(|entry| entry.snapshot.as_mut().ok()));
-    Ok((listed, revoked))
-}
 
 /// All stored snapshots, including forgotten and void ones; damaged ones at the end.
 pub fn list_all(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotError> {
@@ -439,42 +421,6 @@ pub fn list_again(
         Err(_) => (1, Timestamp::default(), 0, entry.id),
     });
     Ok(listed)
-}
-
-/// Finds the only snapshot whose id starts with the hexadecimal digits `spec`, and reads only its record.
-pub fn find(client: &Client, keyring: &Keyring, spec: &str) -> Result<Snapshot, SnapshotError> {
-    keyring.meta_identities("opening a snapshot")?;
-    let not_found = || SnapshotError::NotFound { spec: spec.to_owned() };
-    if spec.len() < 4 || !spec.bytes().all(|b| b.is_ascii_hexdigit()) {
-        return Err(not_found());
-    }
-    let wanted = spec.to_ascii_lowercase();
-    let objects = objects(client.list("snapshots/").map_err(SnapshotError::Store)?);
-    let mut matches: Vec<Snapshot> = Vec::new();
-    let mut damaged = None;
-    for (key, host, id) in &objects {
-        if !id.to_string().starts_with(&wanted) {
-            continue;
-        }
-        match read_object(client, keyring, key, host, id).1 {
-            Ok(snapshot) => matches.push(snapshot),
-            Err(error) => damaged = Some((*id, error)),
-        }
-    }
-    if !matches.is_empty() || damaged.is_some() {
-        let visibility = Visibility::read(client, keyring)?;
-        matches.retain(|snapshot| visibility.shows(snapshot));
-        damaged = damaged.filter(|(id, _)| !visibility.decisions.is_forgotten(id));
-    }
-    match (matches.len(), damaged) {
-        (0, Some((_, error))) => Err(error),
-        (0, None) => Err(not_found()),
-        (1, None) => Ok(matches.remove(0)),
-        (count, damaged) => Err(SnapshotError::Ambiguous {
-            spec: spec.to_owned(),
-            count: count + usize::from(damaged.is_some()),
-        }),
-    }
 }
 
 pub fn object_key(host: &str, id: &SnapshotId) -> Result<Key, StoreError> {

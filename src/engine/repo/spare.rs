@@ -11,8 +11,8 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use crate::base::{hex, limits};
-use crate::repo::config::CONFIG_KEY;
-use crate::repo::{epoch, forget, slots};
+use crate::repo::epoch;
+use crate::repo::layout::{self, CONFIG_KEY};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -52,7 +52,7 @@ pub fn original_of(key: &str) -> Option<&str> {
 
 /// Whether the object `key` should have a spare copy.
 pub fn has_spare(key: &str) -> bool {
-    let folders = [slots::PREFIX, epoch::PREFIX, forget::PREFIX];
+    let folders = [layout::KEYS_PREFIX, epoch::PREFIX, layout::DECISIONS_PREFIX];
     key == CONFIG_KEY || !key.ends_with(SUFFIX) && folders.iter().any(|folder| key.starts_with(folder))
 }
 

@@ -10,12 +10,10 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs;
 use std::path::Path;
 
-use serde::{Deserialize, Serialize};
-
 use crate::base::hex;
 use crate::base::time::Timestamp;
 use crate::crypto::derive::random_bytes;
-use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::{Machine, Snapshot};
 use crate::sys::file::{atomic_write, create_private_dir};
 
 /// The file in the state directory that holds the machine id if the system provides none.
@@ -32,17 +30,6 @@ const REPLACED_AFTER_SECONDS: i64 = 14 * 24 * 3600;
 const PASSING_MIN: usize = 3;
 /// Separates the system id from the hardware id, which only root can read.
 const HARDWARE: char = '.';
-
-/// The machine that made a snapshot.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Machine {
-    pub id: String,
-    /// When the machine made its first snapshot.
-    pub since: Timestamp,
-    /// The original sequence number. Unlike `Snapshot::sequence`, it is preserved in copies.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sequence: Option<u64>,
-}
 
 /// This machine's id, if it has one.
 pub fn own_id(state_dir: &Path) -> Option<String> {

@@ -12,7 +12,8 @@ use crate::repo::epoch::Epoch;
 use crate::repo::epoch_store::{self, EpochError};
 use crate::repo::forget::{DecisionError, Decisions};
 use crate::repo::keyring::Keyring;
-use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::{self, Listed, Snapshot, SnapshotError};
+use crate::repo::twins;
 use crate::store::client::Client;
 use crate::text::format;
 
@@ -73,6 +74,66 @@ impl Visibility {
     /// Whether a garbage collection has invalidated the backup `id`, which began at the epoch `number`.
     pub fn is_void(&self, id: &SnapshotId, number: u64) -> bool {
         number < self.epoch.settled && !self.ledger.contains(id)
+    }
+}
+
+/// The visible snapshots, oldest first; damaged ones at the end.
+pub fn list(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotError> {
+    Ok(list_with_revoked(client, keyring)?.0)
+}
+
+/// Like [`list`], but also returns the host of each snapshot that is void because its key was removed.
+pub fn list_with_revoked(
+    client: &Client,
+    keyring: &Keyring,
+) -> Result<(Vec<Listed>, Vec<String>), SnapshotError> {
+    keyring.meta_identities("listing snapshots")?;
+    let visibility = Visibility::read(client, keyring)?;
+    let (mut listed, mut revoked) = (snapshot::list_all(client, keyring)?, Vec::new());
+    listed.retain(|entry| match &entry.snapshot {
+        Ok(snapshot) => {
+            revoked.extend(visibility.is_revoked(snapshot).then(|| snapshot.host.clone()));
+            visibility.shows(snapshot)
+        }
+        Err(_) => !visibility.decisions.is_forgotten(&entry.id),
+    });
+    twins::tell_apart(listed.iter_mut().filter_map(|entry| entry.snapshot.as_mut().ok()));
+    Ok((listed, revoked))
+}
+
+/// Finds the only snapshot whose id starts with the hexadecimal digits `spec`, and reads only its record.
+pub fn find(client: &Client, keyring: &Keyring, spec: &str) -> Result<Snapshot, SnapshotError> {
+    keyring.meta_identities("opening a snapshot")?;
+    let not_found = || SnapshotError::NotFound { spec: spec.to_owned() };
+    if spec.len() < 4 || !spec.bytes().all(|b| b.is_ascii_hexdigit()) {
+        return Err(not_found());
+    }
+    let wanted = spec.to_ascii_lowercase();
+    let objects = snapshot::objects(client.list("snapshots/").map_err(SnapshotError::Store)?);
+    let mut matches: Vec<Snapshot> = Vec::new();
+    let mut damaged = None;
+    for (key, host, id) in &objects {
+        if !id.to_string().starts_with(&wanted) {
+            continue;
+        }
+        match snapshot::read_object(client, keyring, key, host, id).1 {
+            Ok(snapshot) => matches.push(snapshot),
+            Err(error) => damaged = Some((*id, error)),
+        }
+    }
+    if !matches.is_empty() || damaged.is_some() {
+        let visibility = Visibility::read(client, keyring)?;
+        matches.retain(|snapshot| visibility.shows(snapshot));
+        damaged = damaged.filter(|(id, _)| !visibility.decisions.is_forgotten(id));
+    }
+    match (matches.len(), damaged) {
+        (0, Some((_, error))) => Err(error),
+        (0, None) => Err(not_found()),
+        (1, None) => Ok(matches.remove(0)),
+        (count, damaged) => Err(SnapshotError::Ambiguous {
+            spec: spec.to_owned(),
+            count: count + usize::from(damaged.is_some()),
+        }),
     }
 }
 

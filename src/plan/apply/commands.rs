@@ -12,7 +12,8 @@ use crate::plan::artefact::Step;
 use crate::plan::build::look::PATH;
 use crate::plan::error::StepError;
 use crate::plan::files::reading;
-use crate::repo::snapshot::{self, Snapshot};
+use crate::repo::snapshot::Snapshot;
+use crate::repo::visible;
 use crate::sys::command::{Cut, Finished, Input, Invocation};
 use crate::sys::process::with_variables;
 use crate::system::action::{CommandLine, Stdin};
@@ -82,7 +83,7 @@ impl Runner<'_> {
     /// The snapshot that the step reads, or the plan's first snapshot if there is no step.
     pub fn snapshot(&self) -> Result<Snapshot, StepError> {
         let repository = self.shared.context.indexed.repository();
-        Ok(snapshot::find(repository.client(), repository.keyring(), &self.snapshot_id())?)
+        Ok(visible::find(repository.client(), repository.keyring(), &self.snapshot_id())?)
     }
 
     fn snapshot_id(&self) -> String {

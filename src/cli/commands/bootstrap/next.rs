@@ -6,7 +6,7 @@ use crate::cli::settings::HOOK_FILE;
 use crate::cli::settings::model::Settings;
 use crate::notify::model::SecretSource;
 use crate::repo::choose::SnapshotList;
-use crate::repo::snapshot::host_for_key;
+use crate::repo::layout::host_for_key;
 use crate::text::escape::shell;
 
 /// Suggested restore directory, so that files the new machine needs to run are not overwritten.

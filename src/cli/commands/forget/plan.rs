@@ -17,9 +17,9 @@ use crate::maintain::retention::groups::{Group, group};
 use crate::maintain::retention::{Policy, Verdict, simulate, usual_gap};
 use crate::repo::choose::name::Filter;
 use crate::repo::choose::{Chosen, choose};
-use crate::repo::clock;
 use crate::repo::open::Repository;
 use crate::repo::visible::Visibility;
+use crate::repo::{clock, visible};
 use crate::repo::{snapshot, twins};
 use crate::schedule::calendar::{Calendar, FORGET_DAILY};
 use crate::schema::mistake::nearest;
@@ -131,7 +131,7 @@ pub fn plan(
     if matches!(wanted, Wanted::Snapshots) {
         return Ok((named(args, repository, protected, now)?, Vec::new()));
     }
-    let listed = snapshot::list(repository.client(), repository.keyring())?;
+    let listed = visible::list(repository.client(), repository.keyring())?;
     let readable: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
     check_hosts(&args.host, &readable)?;
     let tags: BTreeSet<String> = readable.iter().flat_map(|snapshot| snapshot.tags.clone()).collect();

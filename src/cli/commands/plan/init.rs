@@ -13,7 +13,7 @@ use crate::plan::init::{Context as Origin, write};
 use crate::repo::attachment::KIND_SYSTEM;
 use crate::repo::choose::host_of;
 use crate::repo::choose::name::{Base, SnapshotName};
-use crate::repo::snapshot;
+use crate::repo::layout;
 use crate::sys::file::create_private;
 use crate::text::escape;
 
@@ -23,7 +23,7 @@ pub fn run(args: &InitArgs, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
     let reading = Reading { repository: &indexed, monitor: &Silent, interrupt, threads: 1 };
     let snapshot = choosing::choose(context, &reading, &args.snapshot, &args.filter)?;
-    let name = args.name.clone().unwrap_or_else(|| snapshot::host_for_key(&snapshot.host));
+    let name = args.name.clone().unwrap_or_else(|| layout::host_for_key(&snapshot.host));
     // `latest` stays symbolic and is resolved at build time; any other name is pinned to this snapshot.
     let named = match args.snapshot.base {
         Base::Latest if args.snapshot.back == 0 => {

@@ -15,7 +15,8 @@ use crate::drill::rehearse::{database_of, left_out};
 use crate::drill::rescue::Host;
 use crate::drill::rescues::{Loading, loaded};
 use crate::repo::read::IndexedRepository;
-use crate::repo::snapshot::{self, Snapshot};
+use crate::repo::snapshot::Snapshot;
+use crate::repo::visible;
 use crate::system::database::restore::{Target, actions};
 use crate::text::escape::shell;
 
@@ -52,7 +53,7 @@ pub fn compare(host: &mut Host, context: &Context, indexed: &IndexedRepository) 
             continue;
         };
         let Some(finding) = job.findings.iter_mut().find(|finding| is_of(finding, &check)) else { continue };
-        let snapshot = snapshot::find(repository.client(), repository.keyring(), &id.to_string())?;
+        let snapshot = visible::find(repository.client(), repository.keyring(), &id.to_string())?;
         let again = match compared(&reading, &snapshot, name) {
             Ok(again) => again,
             Err(failure) => {

@@ -10,8 +10,9 @@ use crate::drill::record::{Rehearsal, Verdict};
 use crate::drill::rescue::Host;
 use crate::plan::files::reading;
 use crate::repo::choose::describe;
+use crate::repo::layout::host_for_key;
 use crate::repo::read::IndexedRepository;
-use crate::repo::snapshot::{Snapshot, host_for_key};
+use crate::repo::snapshot::Snapshot;
 use crate::sys::clock::SystemClock;
 
 /// A snapshot that cannot be restored, with the reason.

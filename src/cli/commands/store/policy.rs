@@ -15,7 +15,7 @@ use crate::base::role::Role;
 use crate::cli::commands::store::PolicyArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::repo::snapshot::host_for_key;
+use crate::repo::layout::host_for_key;
 use crate::store::s3::options::S3Options;
 use crate::store::vault::LockPolicy;
 

@@ -15,7 +15,8 @@ use crate::maintain::check::report::{Findings, NO_LOSS};
 use crate::maintain::check::segments::{Published, SEGMENT_ADVICE, Sessions};
 use crate::repo::chain;
 use crate::repo::damage::KnownDamage;
-use crate::repo::snapshot::{self, Snapshot, SnapshotError, host_for_key, snapshot_key};
+use crate::repo::layout::host_for_key;
+use crate::repo::snapshot::{self, Snapshot, SnapshotError, snapshot_key};
 use crate::repo::visible::{Visibility, tell_revoked};
 use crate::text::format;
 

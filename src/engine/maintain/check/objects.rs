@@ -14,15 +14,14 @@ use crate::maintain::check::places::Damage;
 use crate::maintain::check::report::{Findings, NO_LOSS};
 use crate::maintain::check::spares;
 use crate::pack::reader::{pack_key, pack_name};
-use crate::repo::epoch;
 use crate::repo::epoch_store::{Standing, standing};
-use crate::repo::forget;
 use crate::repo::record;
 use crate::repo::session::{SESSION_CONTEXT, SessionRecord, parse_session_key};
-use crate::repo::slots::certificates::is_companion;
+use crate::repo::slots::companions::is_companion;
 use crate::repo::slots::name::SlotName;
 use crate::repo::snapshot;
 use crate::repo::spare;
+use crate::repo::{epoch, layout};
 use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
 use crate::text::format;
@@ -86,7 +85,7 @@ fn is_known(key: &str) -> bool {
         || snapshot::parse_key(key).is_some()
         || is_companion(key)
         || spare::original_of(key).is_some()
-        || [epoch::PREFIX, forget::PREFIX, "evidence/", "runbooks/"]
+        || [epoch::PREFIX, layout::DECISIONS_PREFIX, "evidence/", "runbooks/"]
             .iter()
             .any(|prefix| key.starts_with(prefix))
 }

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::PackName;
-use crate::maintain::check::selection::Coverage;
+use crate::base::time::Timestamp;
 use crate::pack::reader::pack_name;
 use crate::repo::damage::KnownDamage;
 use crate::repo::verified::VerifiedPacks;
@@ -207,6 +207,18 @@ impl CheckReport {
 }
 
 pub type FindingId = u32;
+
+/// How much of the repository was read completely, and when.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Coverage {
+    /// Packs in use; in a sharded run, only this shard's packs.
+    pub packs: u64,
+    pub never_read: u64,
+    /// Packs that were not read within the requested time.
+    pub overdue: u64,
+    /// When the least recently read pack was read; `None` if some pack was never read.
+    pub oldest: Option<Timestamp>,
+}
 
 #[derive(Debug, Default)]
 pub struct Findings {

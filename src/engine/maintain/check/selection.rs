@@ -5,30 +5,17 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
-
 use crate::base::ids::{ChunkKind, PackName};
 use crate::base::time::Timestamp;
 use crate::index::rows::PackRow;
 use crate::maintain::check::objects::Listing;
+use crate::maintain::check::report::Coverage;
 use crate::maintain::check::{CheckOptions, Context, ReadData};
 use crate::pack::reader::is_meta_name;
 use crate::repo::verified::VerifiedPacks;
 
 /// A read dated further than this into the future comes from a wrong clock, and is ignored.
 const AHEAD_MAX_SECONDS: i64 = 24 * 60 * 60;
-
-/// How much of the repository was read completely, and when.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub struct Coverage {
-    /// Packs in use; in a sharded run, only this shard's packs.
-    pub packs: u64,
-    pub never_read: u64,
-    /// Packs that were not read within the requested time.
-    pub overdue: u64,
-    /// When the least recently read pack was read; `None` if some pack was never read.
-    pub oldest: Option<Timestamp>,
-}
 
 /// The packs to read, least recently read first.
 pub fn choose(

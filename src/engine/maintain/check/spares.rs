@@ -7,12 +7,12 @@ use crate::base::error_kind::chain;
 use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
-use crate::repo::config::CONFIG_KEY;
 use crate::repo::copies::compare_spare;
+use crate::repo::layout::{self, CONFIG_KEY};
 use crate::repo::leftovers::leftovers;
 use crate::repo::snapshot::SnapshotError;
 use crate::repo::spare::{self, Pair, spare_key};
-use crate::repo::{epoch, forget, slots};
+use crate::repo::{epoch, slots};
 use crate::store::ObjectMeta;
 use crate::store::key::Key;
 use crate::sys::parallel;
@@ -107,7 +107,7 @@ fn code(key: &str) -> &'static str {
     match key {
         CONFIG_KEY => "config-damaged",
         key if key.starts_with(epoch::PREFIX) => "epoch-damaged",
-        key if key.starts_with(forget::PREFIX) => "decision-damaged",
+        key if key.starts_with(layout::DECISIONS_PREFIX) => "decision-damaged",
         _ => "slot-damaged",
     }
 }

@@ -8,9 +8,11 @@ use crate::maintain::check::chains::gaps;
 use crate::maintain::collect::error::CollectError;
 use crate::pack::reader::pack_key;
 use crate::repo::chain::Head;
-use crate::repo::open::{Repository, Survey};
+use crate::repo::layout::host_for_key;
+use crate::repo::open::Repository;
 use crate::repo::read::ReadError;
-use crate::repo::snapshot::{Listed, Snapshot, host_for_key, snapshot_key};
+use crate::repo::snapshot::{Listed, Snapshot, snapshot_key};
+use crate::repo::survey::Survey;
 use crate::repo::visible::Visibility;
 use crate::repo::{chain, damage};
 

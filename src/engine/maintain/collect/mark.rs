@@ -17,10 +17,11 @@ use crate::index::rows::Location;
 use crate::index::run::Broken;
 use crate::index::trust::{Circle, Publisher};
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::walk::Walk;
-use crate::repo::open::{OpenError, Survey};
+use crate::maintain::collect::walk::{Walk, need};
+use crate::repo::open::OpenError;
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::survey::Survey;
 use crate::store::error::StoreError;
 use crate::sys::parallel;
 
@@ -206,10 +207,10 @@ pub fn mark(
     let index = survey.indexed.index();
     let begin = || {
         let places = index.all_places().map_err(OpenError::Index)?;
-        Ok::<_, CollectError>(Walk::new(survey, snapshots, choice, places, (monitor, interrupt)))
+        Ok::<_, CollectError>(Walk::new(survey, snapshots, choice.doomed, places, (monitor, interrupt)))
     };
     let mut walk = begin()?;
-    let mut needed = match choice.earlier.map(|earlier| walk.repeat(earlier)) {
+    let mut needed = match choice.earlier.map(|earlier| walk.repeat(&earlier.places, &earlier.seen)) {
         Some(Some(needed)) => needed,
         // A chunk has vanished since; only the trees tell which file it belongs to.
         Some(None) => {
@@ -219,7 +220,8 @@ pub fn mark(
         None => walk.run()?,
     };
     let trust = Trust { doubted: index.doubted(), revoked: choice.revoked.clone() };
-    let redundant = if walk.has_several() { walk.choose(&trust, &mut needed)? } else { HashSet::new() };
+    let redundant =
+        if walk.has_several() { walk.choose(&trust, choice.condemned, &mut needed)? } else { HashSet::new() };
     let Walk { places, seen, .. } = walk;
     Ok(Marked { needed, places, seen, trust, redundant })
 }
@@ -229,13 +231,14 @@ impl Walk<'_> {
     fn choose(
         &self,
         trust: &Trust,
+        condemned: &HashSet<PackName>,
         needed: &mut HashMap<PackName, u64>,
     ) -> Result<HashSet<PackName>, CollectError> {
         let (mut found, mut redundant, mut is_broken) = (Vec::new(), HashSet::new(), false);
         let seen = self.places.for_each(&mut |row, id, location| {
             if self.several.is_set(row) {
                 is_broken |= self.find(location.kind, id, &mut found).is_err();
-                let kept = self.keep(&mut found, trust, needed);
+                let kept = Self::keep(&mut found, trust, condemned, needed);
                 redundant.extend(
                     found.iter().map(|place| place.location.pack).filter(|pack| !kept.contains(pack)),
                 );
@@ -246,13 +249,13 @@ impl Walk<'_> {
 
     /// Decides which of a chunk's places are kept, and returns their packs.
     fn keep(
-        &self,
         found: &mut [Place],
         trust: &Trust,
+        condemned: &HashSet<PackName>,
         needed: &mut HashMap<PackName, u64>,
     ) -> HashSet<PackName> {
         found.sort_by_key(|Place { location: Location { pack, .. }, .. }| {
-            let is_condemned = self.choice.condemned.contains(pack);
+            let is_condemned = condemned.contains(pack);
             (trust.doubted.contains(pack), is_condemned, !needed.contains_key(pack), *pack)
         });
         if let Some(place) = found.iter().find(|place| trust.is_enough(place)) {
@@ -269,9 +272,4 @@ impl Walk<'_> {
         }
         kept
     }
-}
-
-pub(super) fn need(needed: &mut HashMap<PackName, u64>, place: &Location) {
-    let share = u64::from(place.frame_len) * u64::from(place.len) / u64::from(place.raw_len).max(1);
-    *needed.entry(place.pack).or_default() += share;
 }

@@ -30,8 +30,9 @@ use crate::maintain::collect::segments::Needless;
 use crate::pack::reader::pack_name;
 use crate::repo::epoch::{Epoch, ListName, Step};
 use crate::repo::epoch_store::{self, EpochError, Newest};
-use crate::repo::open::{Repository, Survey};
+use crate::repo::open::Repository;
 use crate::repo::snapshot::{self, Listed, Snapshot};
+use crate::repo::survey::Survey;
 use crate::repo::visible::Visibility;
 use crate::store::error::StoreError;
 

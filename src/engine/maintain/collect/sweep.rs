@@ -15,11 +15,11 @@ use crate::maintain::collect::error::CollectError;
 use crate::pack::reader::pack_name;
 use crate::repo::epoch::Epoch;
 use crate::repo::forget::{self, Decision, Decisions};
-use crate::repo::record;
 use crate::repo::session::{SESSION_CONTEXT, SESSIONS_PREFIX, SessionRecord, parse_session_key};
 use crate::repo::snapshot::{self, Listed, object_key};
 use crate::repo::spare;
 use crate::repo::visible::Visibility;
+use crate::repo::{layout, record};
 use crate::store::key::Key;
 use crate::store::{DELETE_BATCH_MAX, ObjectMeta};
 use crate::sys::parallel;
@@ -113,7 +113,7 @@ pub fn decisions(context: &Context<'_>) -> Result<(), CollectError> {
     let stored: HashSet<SnapshotId> = listed.iter().filter_map(id).collect();
     let mut spent = decisions.spent(&stored);
     // A replica that missed the deletion of a decision would put it back in force if its undo were gone.
-    if let Some(held) = client.with_replicas(|set| set.list_everywhere(forget::PREFIX)) {
+    if let Some(held) = client.with_replicas(|set| set.list_everywhere(layout::DECISIONS_PREFIX)) {
         let held = held.as_ref().map(|keys| spare::doubled(keys.iter().map(Key::as_str)));
         let is_gone =
             |name: &SnapshotId| held.as_ref().is_some_and(|held| !held.contains(&*forget::name_of(name)));

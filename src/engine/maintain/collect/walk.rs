@@ -8,12 +8,12 @@ use std::thread;
 use crate::base::ids::{ChunkId, ChunkKind, PackName, SnapshotId};
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::index::places::{Bits, Place, Places};
+use crate::index::rows::Location;
 use crate::index::run::Broken;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::mark::{Choice, Marked, need};
-use crate::repo::open::Survey;
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::survey::Survey;
 use crate::repo::tree::{self, ChunkList, Entry, EntryKind};
 use crate::sys::{parallel, process};
 
@@ -42,7 +42,8 @@ struct Work {
 
 pub(super) struct Walk<'a> {
     survey: &'a Survey,
-    pub(super) choice: &'a Choice<'a>,
+    /// Packs that count as deleted.
+    doomed: &'a HashSet<PackName>,
     monitor: &'a dyn Monitor,
     interrupt: &'a Interrupt,
     pub(super) places: Places,
@@ -99,7 +100,7 @@ impl<'a> Walk<'a> {
     pub(super) fn new(
         survey: &'a Survey,
         snapshots: &[Snapshot],
-        choice: &'a Choice<'a>,
+        doomed: &'a HashSet<PackName>,
         places: Places,
         (monitor, interrupt): (&'a dyn Monitor, &'a Interrupt),
     ) -> Self {
@@ -112,7 +113,7 @@ impl<'a> Walk<'a> {
         let (walked, seen, several) = (bits(), bits(), bits());
         Self {
             survey,
-            choice,
+            doomed,
             monitor,
             interrupt,
             places,
@@ -162,10 +163,12 @@ impl<'a> Walk<'a> {
 
     /// Like [`Self::run`], but takes the needed chunks from an earlier marking of the same snapshots. Returns
     /// `None` if one of them is no longer stored.
-    pub(super) fn repeat(&self, earlier: &Marked) -> Option<HashMap<PackName, u64>> {
+    pub(super) fn repeat(&self, earlier: &Places, seen: &Bits) -> Option<HashMap<PackName, u64>> {
         let (mut notes, mut is_complete) = (Notes::default(), true);
         earlier
-            .for_each_needed(&mut |id, place| is_complete &= self.chunk(place.kind, id, &mut notes).is_ok())
+            .for_each(&mut |row, id, place| {
+                is_complete &= !seen.is_set(row) || self.chunk(place.kind, id, &mut notes).is_ok();
+            })
             .ok()?;
         is_complete.then_some(notes.needed)
     }
@@ -323,7 +326,7 @@ impl<'a> Walk<'a> {
         self.places.find(id, found)?;
         found.retain(|Place { location, .. }| {
             let is_stored = self.survey.stored.get(&location.pack) == Some(&location.pack_len);
-            location.kind == kind && is_stored && !self.choice.doomed.contains(&location.pack)
+            location.kind == kind && is_stored && !self.doomed.contains(&location.pack)
         });
         Ok(())
     }
@@ -337,4 +340,9 @@ fn explain(error: Unmarked, id: &SnapshotId, path: &[u8]) -> CollectError {
         }
         Unmarked::Cache => CollectError::Cache,
     }
+}
+
+pub(super) fn need(needed: &mut HashMap<PackName, u64>, place: &Location) {
+    let share = u64::from(place.frame_len) * u64::from(place.len) / u64::from(place.raw_len).max(1);
+    *needed.entry(place.pack).or_default() += share;
 }

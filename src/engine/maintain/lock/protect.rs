@@ -9,7 +9,8 @@ use crate::base::time::Timestamp;
 use crate::maintain::lock::LockError;
 use crate::repo::choose::host_of;
 use crate::repo::read::IndexedRepository;
-use crate::repo::snapshot::{self, Snapshot};
+use crate::repo::snapshot::Snapshot;
+use crate::repo::visible;
 
 /// Snapshot metadata, taken from its record or from a listing.
 #[derive(Clone, Copy, Debug)]
@@ -60,7 +61,7 @@ pub fn read(
 ) -> Result<Protected, LockError> {
     let repository = repository.repository();
     let (mut all, mut damaged) = (Vec::new(), Vec::new());
-    for entry in snapshot::list(repository.client(), repository.keyring())? {
+    for entry in visible::list(repository.client(), repository.keyring())? {
         match entry.snapshot {
             Ok(snapshot) => all.push(snapshot),
             Err(error) => damaged.push(Damaged { id: entry.id, host: entry.host, what: error.to_string() }),

@@ -24,7 +24,7 @@ use crate::maintain::budget::Budget;
 use crate::maintain::lock::extend::{ObjectFailure, trouble};
 use crate::maintain::lock::versions::is_ours;
 use crate::maintain::lock::{Context, LockError, Place, for_all};
-use crate::repo::config::CONFIG_KEY;
+use crate::repo::layout::CONFIG_KEY;
 use crate::repo::slots;
 use crate::repo::spare;
 use crate::store::error::StoreError;

@@ -11,7 +11,8 @@ use crate::base::moment;
 use crate::base::time::Timestamp;
 use crate::repo::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::choose::host_of;
-use crate::repo::snapshot::{Snapshot, host_for_key};
+use crate::repo::layout::host_for_key;
+use crate::repo::snapshot::Snapshot;
 
 /// Minimum length of an id prefix.
 const ID_DIGITS_MIN: usize = 4;

@@ -146,8 +146,11 @@ fn the_newest_of_each_job_is_the_one_that_latest_means() {
 
 #[test]
 fn latest_is_what_a_machine_made_last_even_if_its_clock_was_slow() {
-    let machine =
-        Some(crate::repo::twins::Machine { id: "aaaa".into(), since: Timestamp::default(), sequence: None });
+    let machine = Some(crate::repo::snapshot::Machine {
+        id: "aaaa".into(),
+        since: Timestamp::default(),
+        sequence: None,
+    });
     let made = |number, days| Snapshot { machine: machine.clone(), ..snapshot(number, "web1", None, days) };
     // The date of the last one was chosen.
     let shelf =

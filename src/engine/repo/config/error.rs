@@ -2,7 +2,6 @@
 
 use crate::base::error_kind::ErrorKind;
 use crate::repo::config::FORMAT_VERSION;
-use crate::repo::config::fingerprint::Fingerprint;
 use crate::store::error::StoreError;
 
 #[derive(Debug, thiserror::Error)]
@@ -58,7 +57,7 @@ pub enum ConfigError {
          {expected} is pinned; somebody may have replaced its config; nothing was read or written"
     )]
     Fingerprint {
-        found: Fingerprint,
+        found: String,
         /// The pinned fingerprint, as displayed.
         expected: String,
         place: String,

@@ -24,7 +24,7 @@ impl Fingerprint {
         };
         if !self.to_hex().starts_with(&digits) {
             return Err(ConfigError::Fingerprint {
-                found: *self,
+                found: self.to_string(),
                 expected: grouped(&digits[..32]),
                 place: place.into(),
             });

@@ -102,3 +102,7 @@ impl SlotError {
         }
     }
 }
+
+pub(super) fn failed(slot: &str, source: StoreError) -> SlotError {
+    SlotError::Store { slot: slot.into(), source: Box::new(source) }
+}

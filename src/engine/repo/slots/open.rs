@@ -12,11 +12,11 @@ use crate::crypto::identities::{Effort, IdentitySet, passphrase_work_factor};
 use crate::crypto::sealed;
 use crate::repo::config::Config;
 use crate::repo::keyring::{KeyError, Keyring};
+use crate::repo::layout::{KEYS_PREFIX, host_for_key};
 use crate::repo::slots::certificates::renewal_key;
 use crate::repo::slots::contents::{Contents, Renewal, Unreadable};
 use crate::repo::slots::error::SlotError;
-use crate::repo::slots::{PREFIX, is_removed, list_slots, slot_key, slot_name};
-use crate::repo::snapshot::host_for_key;
+use crate::repo::slots::{is_removed, list_slots, slot_key, slot_name};
 use crate::repo::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -153,7 +153,7 @@ impl Search<'_> {
     fn try_spares(&mut self, role: Role) -> Result<(), SlotError> {
         let list = |source| SlotError::List { source: Box::new(source) };
         let mut found = Vec::new();
-        let listed = self.client.list(PREFIX).map_err(list)?;
+        let listed = self.client.list(KEYS_PREFIX).map_err(list)?;
         let names: HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();
         for meta in &listed {
             let key = spare::original_of(meta.key.as_str());

@@ -16,10 +16,10 @@ use crate::crypto::sign::PublicKey;
 use crate::repo::certificate::Certificate;
 use crate::repo::config::{Config, PublicHalves, RepositoryId};
 use crate::repo::keyring::Keyring;
+use crate::repo::layout::KEYS_PREFIX;
 use crate::repo::record;
-use crate::repo::slots::PREFIX;
-use crate::repo::slots::certificates::{certificate_of, failed};
-use crate::repo::slots::error::SlotError;
+use crate::repo::slots::certificates::certificate_of;
+use crate::repo::slots::error::{SlotError, failed};
 use crate::repo::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -40,7 +40,7 @@ pub(super) fn note(client: &Client, keyring: &Keyring, slot: &str) -> Result<(),
     let body = Removal { schema: SCHEMA.into(), slot: slot.into() };
     // Serialising two strings cannot fail.
     let body = record::encode(keyring, SIGN_CONTEXT, &body).expect("serialisable");
-    let key = Key::new(format!("{PREFIX}{slot}{SUFFIX}")).map_err(|source| failed(slot, source))?;
+    let key = Key::new(format!("{KEYS_PREFIX}{slot}{SUFFIX}")).map_err(|source| failed(slot, source))?;
     match spare::create(client, &key, Bytes::from(body)) {
         Ok(()) | Err(StoreError::AlreadyExists { .. }) => Ok(()),
         Err(source) => Err(failed(slot, source)),
@@ -58,9 +58,9 @@ pub(super) fn remains<'a>(
     client: &Client,
     listed: impl Iterator<Item = &'a str> + Clone,
 ) -> BTreeMap<String, BTreeSet<String>> {
-    let slot_of = |key: &'a str| key.strip_prefix(PREFIX)?.rsplit_once('.').map(|(slot, _)| slot);
+    let slot_of = |key: &'a str| key.strip_prefix(KEYS_PREFIX)?.rsplit_once('.').map(|(slot, _)| slot);
     let objects = spare::doubled(listed);
-    let removed = objects.iter().filter_map(|key| key.strip_prefix(PREFIX)?.strip_suffix(SUFFIX));
+    let removed = objects.iter().filter_map(|key| key.strip_prefix(KEYS_PREFIX)?.strip_suffix(SUFFIX));
     let mut remains: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for slot in removed {
         let left = objects.iter().filter(|key| slot_of(key) == Some(slot) && !key.ends_with(SUFFIX));
@@ -86,13 +86,13 @@ fn is_removed(client: &Client, public: &PublicHalves, slot: &str) -> bool {
         let by = decode(&public.signer, public.id, slot, body).ok_or(())?;
         (by.role == Role::Restorer || own == Some(by.public_key)).then_some(()).ok_or(())
     };
-    let key = Key::new(format!("{PREFIX}{slot}{SUFFIX}"));
+    let key = Key::new(format!("{KEYS_PREFIX}{slot}{SUFFIX}"));
     key.is_ok_and(|key| spare::get_verified(client, &key, limits::SLOT_MAX_BYTES, decode).is_ok())
 }
 
 /// Deletes the leftovers of removed slots from all replicas. Returns the names of those slots.
 pub fn repeat(client: &Client) -> Result<Vec<String>, SlotError> {
-    let listed = client.list(PREFIX).map_err(|source| SlotError::List { source: Box::new(source) })?;
+    let listed = client.list(KEYS_PREFIX).map_err(|source| SlotError::List { source: Box::new(source) })?;
     let remains = remains(client, listed.iter().map(|meta| meta.key.as_str()));
     for (slot, keys) in &remains {
         for key in keys {

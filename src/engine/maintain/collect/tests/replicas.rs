@@ -10,11 +10,10 @@ use bytes::Bytes;
 use crate::base::time::Clock as _;
 use crate::maintain::collect::tests::stage::{Staged, failure};
 use crate::maintain::collect::tests::world::World;
-use crate::repo::epoch_store;
 use crate::repo::forget::{self, DecisionKind, Decisions};
 use crate::repo::open::Repository;
 use crate::repo::session::SessionError;
-use crate::repo::snapshot;
+use crate::repo::{epoch_store, visible};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -194,6 +193,6 @@ fn a_snapshot_that_was_brought_back_stays_when_a_replica_returns_with_the_old_de
     for _ in 0..2 {
         world.collect(&world.plain(), Duration::ZERO).unwrap();
     }
-    assert_eq!(snapshot::list(&world.client(), world.keyring()).unwrap().len(), 1);
+    assert_eq!(visible::list(&world.client(), world.keyring()).unwrap().len(), 1);
     assert!(world.is_whole(&snapshot.id) && world.count("decisions/") == 0);
 }

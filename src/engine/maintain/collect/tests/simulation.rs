@@ -17,13 +17,12 @@ use crate::maintain::collect::report::Ending;
 use crate::maintain::collect::tests::replicas::{StagedReplicas, client_of, client_with_rights};
 use crate::maintain::collect::tests::stage::{Broken, Dice, Stage, Staged};
 use crate::maintain::collect::tests::world::{LEAVER, World};
-use crate::repo::epoch_store;
 use crate::repo::forget::{self, DecisionKind, Decisions};
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::revoke::{RevokeError, revoke};
 use crate::repo::session::Session;
-use crate::repo::snapshot;
 use crate::repo::visible::{Return, Visibility};
+use crate::repo::{epoch_store, visible};
 use crate::store::client::Client;
 use crate::store::memory::MemoryStore;
 use crate::store::{BlockingStore as _, Store};
@@ -143,7 +142,7 @@ impl Run {
                 let _ = self.revoke(&repository);
                 continue;
             }
-            let Ok(listed) = snapshot::list(client, keyring) else { continue };
+            let Ok(listed) = visible::list(client, keyring) else { continue };
             if listed.is_empty() {
                 continue;
             }
@@ -180,7 +179,7 @@ impl Run {
             return Ok(());
         }
         let ledger = epoch_store::read_ledger(client, &newest.epoch)?;
-        let listed = snapshot::list(client, keyring)?;
+        let listed = visible::list(client, keyring)?;
         let all = ledger.iter().chain(listed.iter().map(|entry| &entry.id)).map(|id| id.0).collect();
         let ledger = epoch_store::write_list(client, newest.next, all)?;
         let epoch = epoch_store::successor(&newest, "here", now).close(&keys).revoke(ledger);
@@ -244,7 +243,7 @@ impl Run {
             assert_eq!(report.ending, Ending::Done);
         }
         self.look();
-        let shown = snapshot::list(&self.world.client(), self.world.keyring()).unwrap();
+        let shown = visible::list(&self.world.client(), self.world.keyring()).unwrap();
         assert_eq!(shown.len(), self.world.count("snapshots/"), "snapshots are left that nobody is shown");
         let known = self.world.known();
         let needed: std::collections::HashSet<_> =

@@ -10,12 +10,12 @@ use crate::maintain::collect::report::Ending;
 use crate::maintain::collect::tests::world::World;
 use crate::pack::reader::pack_name;
 use crate::repo::damage::{self, BadPack, KnownDamage};
-use crate::repo::epoch_store;
 use crate::repo::forget::{self, DecisionKind, Decisions};
 use crate::repo::open::OpenError;
 use crate::repo::session::SessionError;
 use crate::repo::snapshot::{self, Snapshot};
 use crate::repo::visible::{Return, Visibility};
+use crate::repo::{epoch_store, visible};
 use crate::store::BlockingStore as _;
 
 const PATIENT: Duration = Duration::from_secs(1 << 40);
@@ -68,7 +68,7 @@ fn a_backup_that_was_overtaken_is_not_acknowledged_and_never_shown() {
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().packs_deleted, 2);
     let error = world.finish(running.0, &running.1, &[1]).unwrap_err();
     assert!(matches!(error, SessionError::Overtaken), "{error}");
-    assert!(snapshot::list(&world.client(), world.keyring()).unwrap().is_empty());
+    assert!(visible::list(&world.client(), world.keyring()).unwrap().is_empty());
     // It starts over, and stores what was deleted.
     let again = world.back_up(&repository, &[1]).unwrap();
     assert!(world.is_whole(&again.id));
@@ -91,7 +91,7 @@ fn what_is_taken_back_before_the_end_of_a_collection_is_kept() {
     assert_eq!(answer(), Return::Undecided);
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().packs_deleted, 0);
     assert_eq!(answer(), Return::Back);
-    assert_eq!(snapshot::list(&client, keyring).unwrap().len(), 1);
+    assert_eq!(visible::list(&client, keyring).unwrap().len(), 1);
 }
 
 #[test]
@@ -267,7 +267,7 @@ fn a_writer_cannot_pass_its_snapshot_off_as_a_version_of_another() {
     let repository = world.plain();
     world.back_up(&repository, &[1]).unwrap();
     world.back_up(&world.writer("thief"), &[2]).unwrap();
-    let listed = snapshot::list(&world.client(), world.keyring()).unwrap();
+    let listed = visible::list(&world.client(), world.keyring()).unwrap();
     let [own, thiefs] = [0, 1].map(|at| listed[at].snapshot.as_ref().unwrap().clone());
     let origin = Some(own.original(repository.id()));
     let version = |of: &Snapshot, faults| Snapshot { origin, faults, id: thiefs.id, ..of.clone() };

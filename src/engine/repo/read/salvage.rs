@@ -10,12 +10,15 @@ use std::sync::PoisonError;
 use bytes::Bytes;
 
 use crate::base::ids::PackName;
+use crate::base::limits;
 use crate::compress::Decompressor;
-use crate::index::rows::Location;
-use crate::pack::reader::pack_key;
+use crate::index::rows::{Location, PackRow};
+use crate::pack::reader::{PackReader, pack_key};
+use crate::repo::copies::{Verdict, has_copies, slice, verdict};
 use crate::repo::read::{IndexedRepository, pack_row};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::rescue::Rescued;
 
 impl IndexedRepository {
     /// The block at `location`, if it is the most recently salvaged block.
@@ -73,5 +76,47 @@ impl IndexedRepository {
         let mut bytes = self.fetch(pack, range.start..size)?.to_vec();
         bytes.resize((range.end - range.start) as usize, 0);
         Ok(bytes.into())
+    }
+}
+
+impl IndexedRepository {
+    /// Calls `read` on another replica's copy of a damaged pack. Prefers an intact copy, which then replaces
+    /// the damaged ones; otherwise uses the first copy on which `read` succeeds.
+    pub fn from_copies<T>(
+        &self,
+        pack: &PackRow,
+        read: impl Fn(&PackReader, &mut dyn FnMut(Range<u64>) -> Result<Bytes, StoreError>) -> Option<T>,
+    ) -> Option<T> {
+        let client = self.repository().client();
+        if !has_copies(client) {
+            return None;
+        }
+        let key = Key::new(pack_key(&pack.name)).ok()?;
+        let identities = self.identities(pack.kind).ok()?;
+        let look = |body: &Bytes| {
+            let mut fetch = |range| slice(&key, body, range);
+            let reader = PackReader::open(identities, pack.sealed_len, fetch).ok()?;
+            read(&reader, &mut fetch)
+        };
+        let _rescuing = self.rescuing.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(body) = self.rescued_pack(&pack.name)
+            && let Some(found) = look(&body)
+        {
+            return Some(found);
+        }
+        let is_good = |body: &Bytes| {
+            let row = |_: &PackName| Some(*pack);
+            verdict(self.repository().keyring(), &row, &key, body) == Verdict::Good
+        };
+        if let Some(Rescued { body, .. }) = client.rescue(&key, pack.sealed_len, &is_good) {
+            self.keep_rescued(pack.name, body.clone());
+            return look(&body);
+        }
+        let mut found = None;
+        client.each_copy(&key, limits::PACK_MAX_BYTES, |body| {
+            found = look(&body);
+            found.is_some()
+        });
+        found
     }
 }
