@@ -740,6 +740,68 @@ fn a_sync_brings_nothing_back_that_the_others_have_deleted() {
 }
 
 #[test]
+fn after_a_sync_no_host_is_alarmed_by_records_that_a_single_replica_has() {
+    let world = Replicated::new();
+    for name in ["one", "two", "three"] {
+        world.add_file(name);
+        world.expect(0, &["backup", "sample"]);
+    }
+    world.expect(0, &["forget", "latest~2"]);
+    world.lose("c");
+    world.expect(6, &["prune"]);
+    world.bring_back("c");
+    // As if this `forget` had been killed after its write to the first replica.
+    world.expect(0, &["forget", "latest~1"]);
+    for decision in world.objects("b").into_iter().filter(|object| object.starts_with("decisions")) {
+        ["b", "c"].iter().for_each(|name| fs::remove_file(world.path(name).join(&decision)).unwrap());
+    }
+    fs::remove_dir_all(world.path("state")).unwrap();
+    world.expect(0, &["replica", "sync"]);
+    let records = |name| {
+        let is_record = |object: &PathBuf| object.starts_with("snapshots") || object.starts_with("decisions");
+        world.objects(name).into_iter().filter(is_record).collect::<Vec<_>>()
+    };
+    assert_eq!([records("a"), records("b")], [records("c"), records("c")]);
+    assert_eq!(records("c").len(), 4, "two snapshots, and one decision with its spare copy");
+    world.expect(0, &["backup", "sample"]);
+    world.expect(0, &["forget", "latest"]);
+}
+
+#[test]
+fn a_repair_plans_and_then_replaces_the_bad_copies_of_replicas() {
+    let world = Replicated::new();
+    world.expect(0, &["backup", "sample"]);
+    world.prefer("a");
+    let first = |folder| world.objects("c").into_iter().find(|object| object.starts_with(folder)).unwrap();
+    let bad = ["index", "packs", "snapshots"].map(first);
+    for object in &bad {
+        let (path, mut bytes) =
+            (world.path("c").join(object), fs::read(world.path("c").join(object)).unwrap());
+        bytes[100] ^= 1;
+        bytes.truncate(if object.starts_with("packs") { 200 } else { usize::MAX });
+        fs::write(path, bytes).unwrap();
+    }
+    assert_eq!(world.json(0, &["repair", "--dry-run", "--json"])["copies_replaced"], serde_json::json!(bad));
+    world.expect(4, &["replica", "status", "--deep"]);
+    assert_eq!(world.json(0, &["repair", "--json"])["copies_replaced"], serde_json::json!(bad));
+    world.expect(0, &["replica", "status", "--deep"]);
+}
+
+#[test]
+fn a_deep_sync_that_finds_no_good_copy_does_not_advise_itself() {
+    let world = Replicated::new();
+    world.expect(0, &["backup", "sample"]);
+    let pack = world.objects("a").into_iter().find(|object| object.starts_with("packs")).unwrap();
+    for (name, length) in NAMES.into_iter().zip([250, 260, 270]) {
+        let path = world.path(name).join(&pack);
+        fs::write(&path, &fs::read(&path).unwrap()[..length]).unwrap();
+    }
+    assert!(world.expect(6, &["replica", "sync"]).stdout.contains("sync --deep"));
+    let run = world.expect(4, &["replica", "sync", "--deep"]);
+    assert!(!run.stdout.contains("sync --deep") && run.stdout.contains("`lifeboat repair`"), "{run:?}");
+}
+
+#[test]
 fn a_sync_brings_back_what_most_replicas_have_lost() {
     for folders in
         [&["snapshots"][..], &["packs"], &["index"], &["decisions"], &["snapshots", "packs", "index"]]

@@ -24,6 +24,7 @@ use crate::repo::chain;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::store::replicas::compare::Comparison;
+use crate::store::replicas::compare::Depth;
 use crate::store::replicas::status::ReplicaState;
 use crate::sys::clock::SystemClock;
 use crate::sys::process;
@@ -192,8 +193,11 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     activity.figures = measured(&report, options.read_data);
     activity.found = show::alarm(&report, &activity.name);
     let client = indexed.repository().client();
-    let comparison =
-        if args.replicas { Some(status::compare(context, client, args.read_data)?) } else { None };
+    let comparison = if args.replicas {
+        Some(status::compare(context, client, Depth::deep_if(args.read_data))?)
+    } else {
+        None
+    };
     let notes = replicas::warn(context, client, None);
     // Anything repaired during the check no longer counts as damage, but is still worth reporting.
     report.remarks.extend(notes.into_iter().filter(|_| context.output.json));

@@ -21,7 +21,7 @@ use crate::cli::settings::model::JobSettings;
 use crate::cli::settings::retention::RetentionSettings;
 use crate::cli::values::{parse_duration, parse_host};
 use crate::cli::{health, opening, replicas};
-use crate::repo::forget::{DecisionKind, New, decide};
+use crate::repo::forget::decide;
 use crate::repo::open::Repository;
 use crate::repo::visible::Visibility;
 use crate::sys::clock::SystemClock;
@@ -143,9 +143,7 @@ fn forget(
     let (groups, skipped) = plan(args, wanted, &repository, &protected, now, context)?;
     let forgotten: Vec<_> = groups.iter().flat_map(GroupPlan::forgotten).collect();
     if args.acts() && !forgotten.is_empty() {
-        let new =
-            New { deed: DecisionKind::Forget, snapshots: forgotten.clone(), until: None, undoes: Vec::new() };
-        decide(client, keyring, new, now)?;
+        decide(client, keyring, visibility.decisions.forget(&forgotten), now)?;
         // Refresh the local records, or `status` would show stale data.
         let title = context.repository(job)?.title();
         if let Err(failure) = health::learn(context, &repository, &title) {

@@ -48,12 +48,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let new = if args.release {
         Decisions::read(client, keyring)?.undo(DecisionKind::Protect, &snapshots)
     } else {
-        New {
-            deed: DecisionKind::Protect,
-            snapshots: snapshots.clone(),
-            until: args.until,
-            undoes: Vec::new(),
-        }
+        New::protect(&snapshots, args.until)
     };
     decide(client, keyring, new, SystemClock.now())?;
     let longer = match args.until {

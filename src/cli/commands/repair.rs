@@ -5,11 +5,14 @@ mod snapshots;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
+use crate::cli::commands::replica::heal::heal;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::{opening, replicas, versions};
 use crate::maintain::repair::{RepairReport, repair_index};
 use crate::repo::damage;
+use crate::repo::open::Repository;
+use crate::store::replicas::compare::Depth;
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
@@ -18,7 +21,10 @@ use crate::text::{escape, format};
 /// Writes the config, key slots, and the records of `forget` and `prune` again from their spare copies. Reads
 /// and verifies the packs that are missing from the index, and adds them again. Copies what is intact out
 /// of indexed packs that were cut off. `lifeboat check` says whether that is necessary. A restorer's key is
-/// required. To find and repair every damaged copy on replicas, use `lifeboat replica sync --deep`.
+/// required.
+///
+/// With replicas, it first replaces bad copies with good ones. Packs are only compared by their size; to read
+/// every copy of them, use `lifeboat replica sync --deep`.
 ///
 /// If the config itself is lost, name the key from `lifeboat key export` with --identity. The exit status is
 /// 4 if something is lost or cannot be repaired.
@@ -47,6 +53,7 @@ pub struct Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let repository = opening::changing(context, None, Role::Restorer, "repairing")?;
+    let copies_replaced = replace_copies(context, &repository, args.dry_run);
     let progress = context.output.progress();
     let report = repair_index(&repository, &progress, context.interrupt()?, args.dry_run, SystemClock.now())?;
     progress.finish();
@@ -59,7 +66,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         Ok(())
     };
     if !context.output.json {
-        show(context, args, &report)?;
+        show(context, args, &report, &copies_replaced)?;
         if args.snapshots {
             context.output.text(&snapshots::text(&damaged, args.dry_run))?;
         } else if !damaged.is_empty() {
@@ -71,7 +78,9 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         }
     } else if searched.is_ok() {
         let (schema, dry_run) = ("lifeboat.repair/1", args.dry_run);
-        let document = object! { schema, dry_run, #[serde(flatten)] report: &report, snapshots: &damaged };
+        let document = object! {
+            schema, dry_run, copies_replaced, #[serde(flatten)] report: &report, snapshots: &damaged,
+        };
         context.output.document(&document)?;
     }
     searched?;
@@ -87,7 +96,24 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     })
 }
 
-fn show(context: &Context, args: &Args, report: &RepairReport) -> CommandResult {
+/// Replaces the replicas' bad copies, and returns their keys. Objects without a good copy are left to the
+/// rest of the repair, which may still rebuild them.
+fn replace_copies(context: &Context, repository: &Repository, is_dry_run: bool) -> Vec<String> {
+    if repository.client().store().replicas().is_none() {
+        return Vec::new();
+    }
+    context
+        .output
+        .note("the replicas' packs are compared by size only; `lifeboat replica sync --deep` reads them");
+    heal(context, repository, Depth::Metadata, is_dry_run).map(|healed| healed.repaired).unwrap_or_else(
+        |failure| {
+            context.output.warning(&format!("the replicas were not compared: {}", failure.message()));
+            Vec::new()
+        },
+    )
+}
+
+fn show(context: &Context, args: &Args, report: &RepairReport, copies_replaced: &[String]) -> CommandResult {
     for name in &report.objects_lost {
         let what = format!("{name} is damaged, and no copy of it is intact; see `lifeboat man disaster`");
         context.output.warn(&escape::text(&what));
@@ -117,7 +143,8 @@ fn show(context: &Context, args: &Args, report: &RepairReport) -> CommandResult 
         let mended = report.objects_mended.iter().map(|name| format!("{would}{name} written again\n"));
         let deleted = report.leftovers_deleted.iter();
         let deleted = deleted.map(|name| format!("{would}leftover spare copy of {name} deleted\n"));
-        context.output.text(&escape::lines(&mended.chain(deleted).collect::<String>()))?;
+        let replaced = copies_replaced.iter().map(|name| format!("{would}bad copies of {name} replaced\n"));
+        context.output.text(&escape::lines(&replaced.chain(mended).chain(deleted).collect::<String>()))?;
         if report.chunks_rescued > 0 {
             let chunks = format::counted(report.chunks_rescued, "intact chunk", "intact chunks");
             context.output.text(&format!("{would}{chunks} copied out of damaged packs\n"))?;

@@ -1,5 +1,6 @@
 //! `lifeboat replica`: manages the stores of a repository that has several.
 
+pub mod heal;
 mod remove;
 pub mod status;
 mod sync;
@@ -36,6 +37,7 @@ pub enum Command {
     ///
     /// If too few replicas have an object, the others have either lost or deleted it. Only then is a key
     /// needed, a maintainer's: what snapshots need is copied back, and what `prune` has deleted is not.
+    /// The records of deleted snapshots are deleted here; their data is left for the next `prune`.
     #[command(after_help = examples! {
         "lifeboat replica sync --repo main": "Bring every replica up to date.",
         "lifeboat replica sync offsite --repo main":

@@ -20,7 +20,7 @@ use crate::repo::session::SESSIONS_PREFIX;
 use crate::repo::snapshot::{self, Snapshot, snapshot_key};
 use crate::repo::survey::Survey;
 use crate::repo::visible::Visibility;
-use crate::repo::{epoch_store, spare};
+use crate::repo::{epoch_store, layout, spare};
 
 /// Object keys by verdict. An object that cannot be classified is in neither set.
 #[derive(Clone, Debug, Default)]
@@ -40,6 +40,12 @@ pub fn holds_data(key: &str) -> bool {
     pack_name(key).is_some() || snapshot::parse_key(key).is_some()
 }
 
+/// True if the garbage `key` can be deleted without a collection. Packs, segments and sessions cannot: a
+/// running backup may be storing them right now.
+pub fn is_record(key: &str) -> bool {
+    snapshot::parse_key(key).is_some() || key.starts_with(layout::DECISIONS_PREFIX)
+}
+
 /// Classifies `keys`; needs a maintainer's key. Reads all trees if `keys` includes packs or segments.
 pub fn judge(
     repository: &Repository,
@@ -50,31 +56,33 @@ pub fn judge(
     let visibility = Visibility::read(client, keyring)?;
     let listed =
         snapshot::list_all(client, keyring).map_err(|error| CollectError::Snapshots(error.into()))?;
-    let (mut ruling, mut valid, mut shown) = (Classification::default(), HashSet::new(), Vec::new());
+    let (mut verdicts, mut valid, mut shown) = (Classification::default(), HashSet::new(), Vec::new());
     let mut knows_all = lost::refuse(repository, &listed, &visibility).is_ok() && !listed.is_empty();
     for entry in listed {
         let is_valid = match &entry.snapshot {
             Ok(snapshot) => visibility.counts(snapshot) || visibility.can_admit(snapshot),
-            Err(_) => !visibility.decisions.is_forgotten(&entry.id),
+            Err(_) => !visibility.decisions.is_forgotten(&entry.id) || visibility.ledger.contains(&entry.id),
         };
         knows_all &= entry.snapshot.is_ok() || !is_valid;
-        ruling.add(snapshot_key(&entry.host, &entry.id), is_valid);
+        verdicts.add(snapshot_key(&entry.host, &entry.id), is_valid);
         valid.extend(is_valid.then_some(entry.id));
         // Include forgotten snapshots, which can still be brought back.
         shown.extend(entry.snapshot.ok().filter(|_| is_valid));
     }
-    let spent = visibility.decisions.spent(&valid);
+    let mut spent = visibility.decisions.spent(&valid);
+    // A replica that is away may have a decision that an undo must still cancel.
+    spent.retain(|one| one.kind != DecisionKind::Undo);
     let is_spent = |key: &&String| {
         let key = spare::original_of(key).unwrap_or(key);
         key.starts_with(SESSIONS_PREFIX)
             || epoch_store::is_spent(key, &visibility.epoch)
             || spent.iter().any(|one| forget::name_of(&one.name) == key)
     };
-    ruling.garbage.extend(keys.iter().filter(is_spent).cloned());
-    // A `forget` that reached too few replicas has failed, and must not be completed here.
-    for decision in visibility.decisions.all.iter().filter(|one| one.deed != DecisionKind::Forget) {
+    verdicts.garbage.extend(keys.iter().filter(is_spent).cloned());
+    // Readers go by a decision that any replica has, so all replicas need it.
+    for decision in &visibility.decisions.all {
         let name = forget::name_of(&decision.name);
-        ruling.needed.extend(keys.iter().filter(|key| key.starts_with(&name) && !is_spent(key)).cloned());
+        verdicts.needed.extend(keys.iter().filter(|key| key.starts_with(&name) && !is_spent(key)).cloned());
     }
     if keys.iter().any(|key| pack_name(key).is_some() || segment_name(key).is_some()) {
         let survey = repository.clone().survey_all()?;
@@ -84,7 +92,7 @@ pub fn judge(
         knows_all &= needed.is_some();
         let mut rule = |key, is_needed| {
             if is_needed || knows_all {
-                ruling.add(key, is_needed);
+                verdicts.add(key, is_needed);
             }
         };
         let mut needed = needed.unwrap_or_default();
@@ -97,7 +105,10 @@ pub fn judge(
             rule(segment_key(&name), !index.described_in(&[name].into()).is_disjoint(&needed));
         }
     }
-    Ok(Classification { needed: &ruling.needed & keys, garbage: &ruling.garbage & keys })
+    if epoch_store::is_undecided(client, &visibility.epoch) {
+        verdicts.garbage.clear();
+    }
+    Ok(Classification { needed: &verdicts.needed & keys, garbage: &verdicts.garbage & keys })
 }
 
 /// The packs that `snapshots` need, with as few of `avoided` as possible; `None` if a snapshot is damaged.

@@ -170,9 +170,7 @@ impl<'a> Salvager<'a> {
         let repository = self.reading.repository.repository();
         let (client, keyring) = (repository.client(), repository.keyring());
         let undo = Decisions::read(client, keyring)?.undo(DecisionKind::Forget, &[snapshot.id]);
-        if !undo.undoes.is_empty() {
-            decide(client, keyring, undo, self.context.clock.now())?;
-        }
+        decide(client, keyring, undo, self.context.clock.now())?;
         Ok(Visibility::read(client, keyring)?.judge_return(snapshot) == Return::Back)
     }
 

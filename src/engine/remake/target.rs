@@ -10,7 +10,7 @@ use crate::base::time::Timestamp;
 use crate::remake::Context;
 use crate::remake::error::RemakeError;
 use crate::repo::chain::Chain;
-use crate::repo::forget::{DecisionKind, New, decide};
+use crate::repo::forget::{Decisions, New, decide};
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::session::Session;
@@ -101,14 +101,15 @@ impl<'a> Target<'a> {
         if snapshots.is_empty() {
             return Ok(());
         }
-        let new = New { deed: DecisionKind::Forget, snapshots, until: None, undoes: Vec::new() };
-        decide(self.repository.client(), self.repository.keyring(), new, self.context.clock.now())?;
+        let (client, keyring) = (self.repository.client(), self.repository.keyring());
+        let new = Decisions::read(client, keyring)?.forget(&snapshots);
+        decide(client, keyring, new, self.context.clock.now())?;
         Ok(())
     }
 
     /// Gives a copy the same protection as its original.
     pub fn protect(&self, snapshot: SnapshotId, until: Option<Timestamp>) -> Result<(), RemakeError> {
-        let new = New { deed: DecisionKind::Protect, snapshots: vec![snapshot], until, undoes: Vec::new() };
+        let new = New::protect(&[snapshot], until);
         decide(self.repository.client(), self.repository.keyring(), new, self.context.clock.now())?;
         Ok(())
     }

@@ -5,7 +5,9 @@
 //! forgotten snapshot is hidden at once, and can be brought back until the next `prune` deletes its data.
 //!
 //! If a snapshot is both forgotten and protected, one decision was made without knowledge of the other.
-//! Protection wins: it can be released later, but deleted data does not come back.
+//! Protection wins: it can be released later, but deleted data does not come back. For the same reason an
+//! undo also cancels every forget that was made without knowledge of it. A `forget` that failed can leave its
+//! record on one replica, where `undelete` does not see it while that replica is away.
 
 use std::collections::{HashMap, HashSet};
 
@@ -38,7 +40,7 @@ const SIGN_CONTEXT: &str = "decision";
 pub enum DecisionKind {
     Forget,
     Protect,
-    /// Cancels the decisions in `undoes` for the listed snapshots.
+    /// Cancels, for the listed snapshots, the decisions in `undoes` and every forget that is not `after` it.
     Undo,
 }
 
@@ -50,7 +52,8 @@ pub struct Decision {
     pub name: SnapshotId,
     pub host: String,
     pub time: Timestamp,
-    pub deed: DecisionKind,
+    #[serde(rename = "deed")]
+    pub kind: DecisionKind,
     pub snapshots: Vec<SnapshotId>,
     /// When the protection expires; `None` means never.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -58,6 +61,19 @@ pub struct Decision {
     /// The names of the decisions to undo.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub undoes: Vec<SnapshotId>,
+    /// The names of the undo decisions that a forget knew of, and overrides.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub after: Vec<SnapshotId>,
+}
+
+impl Decision {
+    /// The snapshots for which this decision cancels `other`.
+    fn cancels<'a>(&'a self, other: &'a Decision) -> impl Iterator<Item = SnapshotId> {
+        let is_unaware = other.kind == DecisionKind::Forget && !other.after.contains(&self.name);
+        let applies = self.kind == DecisionKind::Undo && (is_unaware || self.undoes.contains(&other.name));
+        let theirs: HashSet<_> = if applies { other.snapshots.iter().collect() } else { HashSet::new() };
+        self.snapshots.iter().copied().filter(move |id| theirs.contains(id))
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -116,11 +132,10 @@ impl Decisions {
     }
 
     pub fn of(all: Vec<Decision>) -> Self {
-        let undone: HashSet<(SnapshotId, SnapshotId)> = all
-            .iter()
-            .filter(|one| one.deed == DecisionKind::Undo)
-            .flat_map(|one| one.undoes.iter().flat_map(|name| one.snapshots.iter().map(|id| (*name, *id))))
-            .collect();
+        let mut undone = HashSet::new();
+        for undo in all.iter().filter(|one| one.kind == DecisionKind::Undo) {
+            undone.extend(all.iter().flat_map(|other| undo.cancels(other).map(|id| (other.name, id))));
+        }
         let mut decisions = Self { all, undone, ..Self::default() };
         let ends = decisions.protection_ends();
         let is_free = |(forget, id): &(&Decision, SnapshotId)| {
@@ -132,9 +147,9 @@ impl Decisions {
     }
 
     /// All (decision, snapshot) pairs of this kind that have not been undone.
-    fn standing(&self, deed: DecisionKind) -> impl Iterator<Item = (&Decision, SnapshotId)> {
-        let of_sort = self.all.iter().filter(move |one| one.deed == deed);
-        of_sort
+    fn standing(&self, kind: DecisionKind) -> impl Iterator<Item = (&Decision, SnapshotId)> {
+        let of_kind = self.all.iter().filter(move |one| one.kind == kind);
+        of_kind
             .flat_map(|one| one.snapshots.iter().map(move |id| (one, *id)))
             .filter(|(one, id)| !self.undone.contains(&(one.name, *id)))
     }
@@ -164,25 +179,32 @@ impl Decisions {
         ends
     }
 
-    /// Builds a decision that undoes every `deed` in force for `snapshots`. Undoing a protection also undoes
+    /// Builds a decision that forgets `snapshots`, even those that were brought back before.
+    pub fn forget(&self, snapshots: &[SnapshotId]) -> New {
+        let wanted: HashSet<_> = snapshots.iter().collect();
+        let undos = self.all.iter().filter(|one| one.kind == DecisionKind::Undo);
+        let known = undos.filter(|one| one.snapshots.iter().any(|id| wanted.contains(id)));
+        New { after: known.map(|one| one.name).collect(), ..New::of(DecisionKind::Forget, snapshots) }
+    }
+
+    /// Builds a decision that undoes every `kind` in force for `snapshots`. Undoing a protection also undoes
     /// any forget that it overruled, which would otherwise take effect unexpectedly.
-    pub fn undo(&self, deed: DecisionKind, snapshots: &[SnapshotId]) -> New {
+    pub fn undo(&self, kind: DecisionKind, snapshots: &[SnapshotId]) -> New {
         let overruled = self
             .standing(DecisionKind::Forget)
-            .filter(|(_, id)| deed == DecisionKind::Protect && !self.forgotten.contains(id));
-        let about = self.standing(deed).chain(overruled).filter(|(_, id)| snapshots.contains(id));
+            .filter(|(_, id)| kind == DecisionKind::Protect && !self.forgotten.contains(id));
+        let about = self.standing(kind).chain(overruled).filter(|(_, id)| snapshots.contains(id));
         let mut undoes: Vec<SnapshotId> = about.map(|(one, _)| one.name).collect();
         undoes.sort_unstable();
         undoes.dedup();
-        New { deed: DecisionKind::Undo, snapshots: snapshots.to_vec(), until: None, undoes }
+        New { undoes, ..New::of(DecisionKind::Undo, snapshots) }
     }
 
     /// Obsolete decisions: those that were undone, or whose snapshots are no longer `stored`. An undo stays
     /// until the decisions that it cancels are gone.
     pub fn spent(&self, stored: &HashSet<SnapshotId>) -> Vec<&Decision> {
-        let there: HashSet<SnapshotId> = self.all.iter().map(|one| one.name).collect();
-        let is_spent = |one: &&Decision| match one.deed {
-            DecisionKind::Undo => !one.undoes.iter().any(|name| there.contains(name)),
+        let is_spent = |one: &&Decision| match one.kind {
+            DecisionKind::Undo => self.all.iter().all(|other| one.cancels(other).next().is_none()),
             _ => {
                 !one.snapshots.iter().any(|id| stored.contains(id) && !self.undone.contains(&(one.name, *id)))
             }
@@ -191,12 +213,31 @@ impl Decisions {
     }
 }
 
+/// A decision before it is signed; see [`Decisions::forget`], [`Decisions::undo`] and [`New::protect`].
 #[derive(Clone, Debug)]
 pub struct New {
-    pub deed: DecisionKind,
-    pub snapshots: Vec<SnapshotId>,
-    pub until: Option<Timestamp>,
-    pub undoes: Vec<SnapshotId>,
+    kind: DecisionKind,
+    snapshots: Vec<SnapshotId>,
+    until: Option<Timestamp>,
+    undoes: Vec<SnapshotId>,
+    after: Vec<SnapshotId>,
+}
+
+impl New {
+    fn of(kind: DecisionKind, snapshots: &[SnapshotId]) -> Self {
+        Self { kind, snapshots: snapshots.to_vec(), until: None, undoes: Vec::new(), after: Vec::new() }
+    }
+
+    /// Protects `snapshots` until a time, or for ever.
+    pub fn protect(snapshots: &[SnapshotId], until: Option<Timestamp>) -> Self {
+        Self { until, ..Self::of(DecisionKind::Protect, snapshots) }
+    }
+
+    fn made(self, name: SnapshotId, host: &str, time: Timestamp) -> Decision {
+        let Self { kind, snapshots, until, undoes, after } = self;
+        let (schema, host) = (SCHEMA.into(), host.into());
+        Decision { schema, name, host, time, kind, snapshots, until, undoes, after }
+    }
 }
 
 pub fn decide(
@@ -206,10 +247,8 @@ pub fn decide(
     now: Timestamp,
 ) -> Result<Decision, DecisionError> {
     keyring.need(Role::Maintainer, "deciding which snapshots are kept")?;
-    let New { deed, snapshots, until, undoes } = new;
     let name = SnapshotId(random_bytes());
-    let host = keyring.host().to_owned();
-    let decision = Decision { schema: SCHEMA.into(), name, host, time: now, deed, snapshots, until, undoes };
+    let decision = new.made(name, keyring.host(), now);
     let body = record::encode(keyring, SIGN_CONTEXT, &decision).map_err(DecisionError::Encode)?;
     let key = Key::new(name_of(&name)).map_err(DecisionError::Store)?;
     spare::create(client, &key, Bytes::from(body)).map_err(DecisionError::Store)?;
@@ -240,7 +279,7 @@ pub fn decode(keyring: &Keyring, key: &Key, body: &[u8]) -> Result<Option<Decisi
 mod tests {
     use std::collections::HashSet;
 
-    use super::{Decision, DecisionKind, Decisions, New, SCHEMA};
+    use super::{Decision, DecisionKind, Decisions, New};
     use crate::base::ids::SnapshotId;
     use crate::base::time::Timestamp;
 
@@ -249,14 +288,12 @@ mod tests {
     }
 
     fn decision(name: u8, new: New) -> Decision {
-        let New { deed, snapshots, until, undoes } = new;
-        let (host, time) = ("h".into(), Timestamp::default());
-        Decision { schema: SCHEMA.into(), name: id(name), host, time, deed, snapshots, until, undoes }
+        new.made(id(name), "h", Timestamp::default())
     }
 
-    fn about(deed: DecisionKind, snapshots: &[u8], until: Option<i64>) -> New {
+    fn about(kind: DecisionKind, snapshots: &[u8], until: Option<i64>) -> New {
         let until = until.map(|seconds| Timestamp { seconds, nanos: 0 });
-        New { deed, snapshots: snapshots.iter().copied().map(id).collect(), until, undoes: vec![] }
+        New { until, ..New::of(kind, &snapshots.iter().copied().map(id).collect::<Vec<_>>()) }
     }
 
     #[test]
@@ -267,8 +304,17 @@ mod tests {
             let decisions = Decisions::of(all);
             assert!(!decisions.is_forgotten(&id(1)) && decisions.is_forgotten(&id(2)));
         }
-        let again = decision(103, about(DecisionKind::Forget, &[1], None));
+        let again = decision(103, Decisions::of(vec![undo.clone(), forget.clone()]).forget(&[id(1)]));
         assert!(Decisions::of(vec![undo, again, forget]).is_forgotten(&id(1)));
+    }
+
+    #[test]
+    fn an_undo_cancels_a_forget_that_neither_knew_of_and_outlives_it() {
+        let unseen = decision(101, about(DecisionKind::Forget, &[1, 2], None));
+        let undo = decision(102, Decisions::default().undo(DecisionKind::Forget, &[id(1)]));
+        let both = Decisions::of(vec![unseen, undo]);
+        assert_eq!(both.forgotten(), [id(2)]);
+        assert!(both.spent(&HashSet::from([id(1), id(2)])).is_empty());
     }
 
     #[test]

@@ -36,8 +36,9 @@ use crate::sys::target::{Target, TargetDir};
 const TMP: &[u8] = RESERVED_SEGMENT.as_bytes();
 /// File name prefix of unfinished writes.
 const DRAFT: &str = "write-";
-/// Age at which an unfinished write counts as abandoned. A slower writer fails without causing damage.
-const ABANDONED_AFTER: Duration = Duration::from_secs(24 * 60 * 60);
+/// Time without progress after which an unfinished write counts as abandoned. A writer that was only
+/// suspended, or whose clock is behind, finds its file gone and writes it again.
+const ABANDONED_AFTER: Duration = Duration::from_secs(5 * 60);
 /// The folder that mkfs creates at the root of a file system.
 const LOST_AND_FOUND: &str = "lost+found";
 
@@ -166,7 +167,11 @@ impl Inner {
         let is_full = |error: &SysError| {
             matches!(error.io_kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
         };
+        let was_swept = |error: &SysError| {
+            matches!(error.io_kind(), io::ErrorKind::NotFound | io::ErrorKind::StaleNetworkFileHandle)
+        };
         match self.try_write(key, body, replace) {
+            Err(error) if was_swept(&error) => self.try_write(key, body, replace),
             Err(error) if is_full(&error) && reserve::is_for(key) => {
                 // Retry even if there is nothing to release: another thread may have just freed the reserve.
                 reserve::release(&self.root);

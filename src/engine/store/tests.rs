@@ -135,16 +135,16 @@ fn outside_of_a_runtime_the_futures_of_a_directory_still_finish() {
 }
 
 #[test]
-fn what_a_killed_writer_left_is_never_seen_and_swept_after_a_day() {
+fn what_a_killed_writer_left_is_never_seen_and_swept_after_five_minutes() {
     let (root, client) = new_directory();
     client.create(&key("config"), body("c")).unwrap();
     client.put(&key("gc/state"), body("s")).unwrap();
     let tmp = root.path().join("tmp");
-    let hour = Duration::from_secs(3600);
-    for (name, hours) in [("write-0123", 25), ("write-4567", 23), ("notes", 1000)] {
+    let minute = Duration::from_secs(60);
+    for (name, minutes) in [("write-0123", 6), ("write-4567", 4), ("notes", 1000)] {
         fs::write(tmp.join(name), "half").unwrap();
         let file = fs::File::options().write(true).open(tmp.join(name)).unwrap();
-        file.set_modified(SystemTime::now() - hour * hours).unwrap();
+        file.set_modified(SystemTime::now() - minute * minutes).unwrap();
     }
     let again = client_of(root.path());
     let mut left = unfinished(root.path());
@@ -152,6 +152,29 @@ fn what_a_killed_writer_left_is_never_seen_and_swept_after_a_day() {
     assert_eq!(left, ["notes", "write-4567"]);
     let listed: Vec<String> = again.list("").unwrap().into_iter().map(|meta| meta.key.to_string()).collect();
     assert_eq!(listed, ["config", "gc/state"]);
+}
+
+#[test]
+fn a_write_whose_unfinished_file_is_swept_is_made_again() {
+    let (root, client) = new_directory();
+    client.create(&key("config"), body("c")).unwrap();
+    let large = Bytes::from(vec![7; 32 << 20]);
+    // The sweeper can be too late for one write, but not for all.
+    let was_swept = (0..20).any(|number| {
+        let name = key(&format!("packs/{number}"));
+        std::thread::scope(|scope| {
+            let write = scope.spawn(|| client.create(&name, large.clone()));
+            let sweep = |draft: &String| fs::remove_file(root.path().join("tmp").join(draft)).is_ok();
+            let mut is_swept = false;
+            while !is_swept && !write.is_finished() {
+                is_swept = unfinished(root.path()).iter().any(sweep);
+            }
+            write.join().unwrap().unwrap();
+            assert_eq!(client.stat(&name).unwrap().size, large.len() as u64);
+            is_swept
+        })
+    });
+    assert!(was_swept);
 }
 
 #[test]

@@ -9,6 +9,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::store::client::Client;
 use crate::store::key::Key;
+use crate::store::replicas::compare::Depth;
 use crate::store::replicas::compare::{Compared, Comparison};
 use crate::store::replicas::spec;
 use crate::text::{escape, format};
@@ -26,7 +27,7 @@ pub fn run(args: &RemoveArgs, context: &Context) -> CommandResult {
     if let Some(why) = spec::fault(&left, None) {
         return Err(Failure::usage(format!("without `{}`, {why}", args.name)));
     }
-    let comparison = status::compare(context, &client, args.delete_objects)?;
+    let comparison = status::compare(context, &client, Depth::deep_if(args.delete_objects))?;
     if !comparison.replicas[at].is_reachable {
         return Err(unreadable(&args.name));
     }

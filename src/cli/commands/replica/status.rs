@@ -11,7 +11,7 @@ use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
 use crate::maintain::minority;
 use crate::store::client::Client;
-use crate::store::replicas::compare::{Compared, Comparison};
+use crate::store::replicas::compare::{Compared, Comparison, Depth};
 use crate::store::replicas::spec::ReplicaSpec;
 use crate::store::replicas::status::ReplicaState;
 use crate::text::table::Table;
@@ -58,7 +58,7 @@ pub fn status(context: &Context, is_deep: bool, figures: &mut Figures) -> Comman
     let choice = context.repository(None)?;
     let (client, _) = opening::in_use(context, &choice)?;
     let set = replicas::set_of(&client)?;
-    let compared = compare(context, &client, is_deep)?;
+    let compared = compare(context, &client, Depth::deep_if(is_deep))?;
     let mut state = set.state();
     for (state, one) in state.replicas.iter_mut().zip(&compared.replicas) {
         state.state = word(state.state, one);
@@ -111,11 +111,11 @@ pub fn status(context: &Context, is_deep: bool, figures: &mut Figures) -> Comman
     Ok(outcome)
 }
 
-pub fn compare(context: &Context, client: &Client, is_deep: bool) -> Result<Comparison, Failure> {
+pub fn compare(context: &Context, client: &Client, depth: Depth) -> Result<Comparison, Failure> {
     let interrupt = context.interrupt()?;
     let progress = context.output.progress();
     progress.event(Event::Stage("comparing"));
-    let compared = client.with_replicas(|set| set.compare(is_deep, &progress, interrupt));
+    let compared = client.with_replicas(|set| set.compare(depth, &progress, interrupt));
     progress.finish();
     if interrupt.is_set() {
         return Err(Failure::new(ErrorKind::Interrupted, "interrupted while replicas were compared"));
@@ -128,7 +128,7 @@ pub fn compare(context: &Context, client: &Client, is_deep: bool) -> Result<Comp
     {
         let opened = opening::repository(context, None, Role::Maintainer);
         match opened.and_then(|repository| Ok(minority::judge(&repository, &extra, interrupt)?)) {
-            Ok(ruling) => compared.settle(&ruling.needed, &ruling.garbage),
+            Ok(verdicts) => compared.settle(&verdicts.needed, &verdicts.garbage),
             Err(failure) => context.output.warning(&format!(
                 "too few replicas have {}; a maintainer's key is needed to tell loss from deletion: {}",
                 format::counted(extra.len() as u64, "object", "objects"),

@@ -1,28 +1,25 @@
 //! `lifeboat replica sync`: brings replicas back in sync, whatever caused them to differ.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::BTreeSet;
 
-use bytes::Bytes;
 use serde::Serialize;
 
-use crate::base::error_kind::ErrorKind;
-use crate::base::ids::PackName;
-use crate::base::limits;
+use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::monitor::{Event, Monitor as _};
 use crate::base::role::Role;
+use crate::cli::commands::replica::heal::{Healed, heal};
 use crate::cli::commands::replica::{SyncArgs, status};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
-use crate::index::rows::PackRow;
 use crate::maintain::minority;
-use crate::repo::copies::{Verdict, verdict};
 use crate::repo::slots::removal;
 use crate::repo::spare;
 use crate::store::client::Client;
 use crate::store::key::Key;
-use crate::store::replicas::{FillContext, Filled};
+use crate::store::replicas::compare::{Compared, Depth};
+use crate::store::replicas::{DEEP_ADVICE, FillContext, Filled};
 use crate::text::{escape, format};
 
 /// The result of syncing one replica.
@@ -40,20 +37,6 @@ struct Synced {
     left_objects: u64,
     /// The first few failures.
     failures: Vec<String>,
-}
-
-/// An object that could not be repaired.
-#[derive(Serialize)]
-struct Unrepaired {
-    key: String,
-    why: &'static str,
-}
-
-/// The damaged objects found by `--deep`, split by whether they were repaired.
-#[derive(Default)]
-struct Healed {
-    repaired: Vec<String>,
-    unrepaired: Vec<Unrepaired>,
 }
 
 pub fn run(args: &SyncArgs, context: &Context, figures: &mut Figures) -> CommandResult {
@@ -76,7 +59,11 @@ pub fn run(args: &SyncArgs, context: &Context, figures: &mut Figures) -> Command
         ));
     }
     let mut synced = sync(args, context, &client)?;
-    let healed = if args.deep { heal(context)? } else { Healed::default() };
+    let healed = if args.deep {
+        heal(context, &opening::repository(context, None, Role::Restorer)?, Depth::Contents, false)?
+    } else {
+        Healed::default()
+    };
     if !healed.repaired.is_empty() && synced.iter().any(|one| !one.is_complete) {
         // Sync again, now that differing copies have been repaired.
         let before = std::mem::replace(&mut synced, sync(args, context, &client)?);
@@ -124,7 +111,7 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
     let which: Vec<usize> = (0..members.len())
         .filter(|at| args.names.is_empty() || args.names.contains(&members[*at].spec.name))
         .collect();
-    let compared = status::compare(context, client, false)?;
+    let compared = status::compare(context, client, Depth::Listings)?;
     let from = compared.replicas.iter().filter(|one| Some(&one.name) == args.from.as_ref());
     let asked = from.flat_map(|one| one.extra.iter().chain(&one.unjudged));
     let also: BTreeSet<String> =
@@ -136,23 +123,41 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
             .output
             .warning("data that may have been deleted is not copied; see `lifeboat replica status`");
     }
+    let deleted: Vec<u64> =
+        which.iter().map(|at| delete_records(context, client, &compared.replicas[*at])).collect();
     let interrupt = context.interrupt()?;
     let progress = context.output.progress();
     progress.event(Event::Stage("copying"));
     let filling = FillContext { vouching: spare::VOUCHING, monitor: &progress, interrupt, until: None };
     let filled = client.with_replicas(|set| set.sync(&which, &also, &filling));
     progress.finish();
-    let synced = |(at, filled): (usize, Filled)| Synced {
+    let synced = |((at, deleted), filled): ((usize, u64), Filled)| Synced {
         name: members[at].spec.name.clone(),
         is_complete: is_sure && filled.left_objects == 0 && filled.failures.is_empty() && !interrupt.is_set(),
         copied_objects: filled.copied_objects,
         copied_bytes: filled.copied_bytes,
         uncompared_objects: filled.uncompared_objects,
-        deleted_objects: filled.deleted_objects,
+        deleted_objects: deleted + filled.deleted_objects,
         left_objects: filled.left_objects,
         failures: filled.failures,
     };
-    Ok(which.into_iter().zip(filled.unwrap_or_default()).map(synced).collect())
+    Ok(which.into_iter().zip(deleted).zip(filled.unwrap_or_default()).map(synced).collect())
+}
+
+/// Deletes the records that `prune` deleted while this replica was away; returns their number. Other hosts
+/// cannot tell them from records that most replicas have lost, and would raise an alarm after every backup.
+fn delete_records(context: &Context, client: &Client, replica: &Compared) -> u64 {
+    let records = replica.garbage.iter().filter(|key| minority::is_record(key));
+    let mut count = 0;
+    // In reverse order, a snapshot goes before the decision that hides it, and a spare before its original.
+    for name in records.rev() {
+        if let Err(error) = Key::new(name).and_then(|key| client.delete(&key)) {
+            context.output.warning(&format!("{name} is left for `lifeboat prune`: {}", chain(&error)));
+            break;
+        }
+        count += 1;
+    }
+    count
 }
 
 fn told(args: &SyncArgs, synced: &[&Synced], healed: &Healed) -> String {
@@ -176,6 +181,9 @@ fn told(args: &SyncArgs, synced: &[&Synced], healed: &Healed) -> String {
             ));
         }
         for failure in &one.failures {
+            // The advice would be to repeat this command.
+            let advice = if args.deep { DEEP_ADVICE } else { "" };
+            let failure = failure.strip_suffix(advice).unwrap_or(failure);
             text.push_str(&format!("    FAILED {}\n", escape::text(failure)));
         }
     }
@@ -185,84 +193,11 @@ fn told(args: &SyncArgs, synced: &[&Synced], healed: &Healed) -> String {
         for one in &healed.unrepaired {
             text.push_str(&format!("NOT repaired: {} ({})\n", escape::text(&one.key), one.why));
         }
+        if !healed.unrepaired.is_empty() {
+            text.push_str(
+                "`lifeboat check --read-data` shows what is affected; then run `lifeboat repair`\n",
+            );
+        }
     }
     text
-}
-
-/// Reads all copies of everything, and replaces bad ones with good ones.
-fn heal(context: &Context) -> Result<Healed, Failure> {
-    let indexed = opening::repository(context, None, Role::Restorer)?.load_index()?;
-    let client = indexed.repository().client();
-    let packs: HashMap<PackName, PackRow> =
-        indexed.index().packs().into_iter().map(|row| (row.name, row)).collect();
-    let comparison = status::compare(context, client, true)?;
-    let uneven: BTreeSet<&String> =
-        comparison.replicas.iter().flat_map(|one| one.different.iter().chain(&one.unreadable)).collect();
-    let mut healed = Healed::default();
-    for name in uneven {
-        let Ok(key) = Key::new(name.clone()) else { continue };
-        let spares = spares(client, &key);
-        let judge = |body: &Bytes| match spares.is_empty() {
-            true => verdict(indexed.repository().keyring(), &|pack| packs.get(pack).copied(), &key, body),
-            false if spares.contains(body) => Verdict::Good,
-            false => Verdict::Bad,
-        };
-        match heal_one(client, &key, &judge) {
-            Ok(()) => healed.repaired.push(name.clone()),
-            Err(why) => healed.unrepaired.push(Unrepaired { key: name.clone(), why }),
-        }
-    }
-    Ok(healed)
-}
-
-/// The contents of `key` according to each of its intact spare copies.
-fn spares(client: &Client, key: &Key) -> Vec<Bytes> {
-    let mut found = Vec::new();
-    if let Some(name) = (spare::VOUCHING.spare_of)(key) {
-        client.each_copy(&name, limits::SNAPSHOT_MAX_BYTES, |copy| {
-            found.extend(spare::decode(key, &copy));
-            false
-        });
-    }
-    found
-}
-
-/// Overwrites bad copies of `key` with a verified copy, or with the majority's if unverifiable.
-fn heal_one(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> Result<(), &'static str> {
-    let max = limits::PACK_MAX_BYTES;
-    let mut copies: Vec<Bytes> = Vec::new();
-    client.each_copy(key, max, |body| {
-        copies.push(body);
-        false
-    });
-    let total = copies.len();
-    let verdicts: Vec<Verdict> = copies.iter().map(judge).collect();
-    let good: Vec<&Bytes> = copies
-        .iter()
-        .zip(&verdicts)
-        .filter(|(_, one)| **one == Verdict::Good)
-        .map(|(body, _)| body)
-        .collect();
-    let votes = |body: &Bytes| copies.iter().filter(|other| *other == body).count();
-    let chosen = match good.first() {
-        // After racing writes, several copies may verify; the copy held by a majority won the race.
-        Some(first) => match good.iter().find(|body| votes(body) * 2 > total) {
-            Some(most) => most,
-            None if good.iter().all(|body| body == first) => first,
-            None => return Err("several copies are valid, but differ, and no majority decides"),
-        },
-        None if verdicts.contains(&Verdict::Unknown) => {
-            match copies.iter().find(|body| votes(body) * 2 > total && total > 2) {
-                Some(most) => most,
-                None => return Err("no majority shows which copy is right, and this key cannot verify it"),
-            }
-        }
-        None => return Err("all copies are damaged"),
-    };
-    let chosen = chosen.clone();
-    match client.heal(key, max, &|body| *body == chosen) {
-        Some(rescued) if rescued.is_everywhere => Ok(()),
-        Some(_) => Err("a replica could not be reached, or its copy could not be replaced"),
-        None => Err("the good copy can no longer be read"),
-    }
 }

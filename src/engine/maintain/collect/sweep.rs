@@ -14,7 +14,7 @@ use crate::maintain::collect::Context;
 use crate::maintain::collect::error::CollectError;
 use crate::pack::reader::pack_name;
 use crate::repo::epoch::Epoch;
-use crate::repo::forget::{self, Decision, Decisions};
+use crate::repo::forget::{self, Decision, DecisionKind, Decisions};
 use crate::repo::session::{SESSION_CONTEXT, SESSIONS_PREFIX, SessionRecord, parse_session_key};
 use crate::repo::snapshot::{self, Listed, object_key};
 use crate::repo::spare;
@@ -112,12 +112,13 @@ pub fn decisions(context: &Context<'_>) -> Result<(), CollectError> {
     let id = |meta: &ObjectMeta| snapshot::parse_key(meta.key.as_str()).map(|(_, id)| id);
     let stored: HashSet<SnapshotId> = listed.iter().filter_map(id).collect();
     let mut spent = decisions.spent(&stored);
-    // A replica that missed the deletion of a decision would put it back in force if its undo were gone.
+    // An undo stays while any replica may hold a decision that was not read here, and that it would cancel.
     if let Some(held) = client.with_replicas(|set| set.list_everywhere(layout::DECISIONS_PREFIX)) {
-        let held = held.as_ref().map(|keys| spare::doubled(keys.iter().map(Key::as_str)));
-        let is_gone =
-            |name: &SnapshotId| held.as_ref().is_some_and(|held| !held.contains(&*forget::name_of(name)));
-        spent.retain(|decision| decision.undoes.iter().all(is_gone));
+        let read: HashSet<String> = decisions.all.iter().map(|one| forget::name_of(&one.name)).collect();
+        let knows_all = held.is_some_and(|keys| {
+            spare::doubled(keys.iter().map(Key::as_str)).into_iter().all(|key| read.contains(key))
+        });
+        spent.retain(|decision| knows_all || decision.kind != DecisionKind::Undo);
     }
     let delete = |decision: &&Decision| spare::delete(client, &Key::new(forget::name_of(&decision.name))?);
     parallel::try_map(client.at_once(spent.len()), &spent, delete)?;

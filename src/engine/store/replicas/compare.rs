@@ -17,6 +17,21 @@ use crate::store::replicas::member::{Listing, Member};
 /// A replica holds a repository only if it has this object.
 const CONFIG: &str = "config";
 
+/// How much a comparison reads.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Depth {
+    Listings,
+    /// All copies of everything but packs, which are nearly all of a repository's size.
+    Metadata,
+    Contents,
+}
+
+impl Depth {
+    pub fn deep_if(is_deep: bool) -> Self {
+        if is_deep { Depth::Contents } else { Depth::Listings }
+    }
+}
+
 /// One replica compared with the union of all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct Compared {
@@ -146,10 +161,10 @@ impl Set {
         self.thin_snapshots.store(count, Ordering::Relaxed);
     }
 
-    /// Compares listings and sizes; if `deep`, also the BLAKE3 hashes of all copies.
-    pub async fn compare(&self, deep: bool, monitor: &dyn Monitor, interrupt: &Interrupt) -> Comparison {
+    /// Compares listings and sizes, and the BLAKE3 hashes of the copies that `depth` includes.
+    pub async fn compare(&self, depth: Depth, monitor: &dyn Monitor, interrupt: &Interrupt) -> Comparison {
         let census = self.census("").await;
-        let mut compared = Comparison { is_deep: deep, ..Comparison::default() };
+        let mut compared = Comparison { is_deep: depth == Depth::Contents, ..Comparison::default() };
         for (member, listing) in self.members.iter().zip(&census.listings) {
             let mut one = Compared { name: member.spec.name.clone(), ..Compared::default() };
             match listing {
@@ -185,7 +200,10 @@ impl Set {
                 }
             }
         }
-        if deep {
+        if depth == Depth::Metadata {
+            live.retain(|key, _| !key.as_str().starts_with("packs/"));
+        }
+        if depth != Depth::Listings {
             self.compare_contents(&live, &mut compared, monitor, interrupt).await;
         }
         compared
@@ -198,7 +216,8 @@ impl Set {
         monitor: &dyn Monitor,
         interrupt: &Interrupt,
     ) {
-        monitor.event(Event::Total { files: live.len() as u64, bytes: compared.bytes });
+        let bytes = live.values().filter_map(|holders| Some(holders.first()?.1)).fold(0, u64::saturating_add);
+        monitor.event(Event::Total { files: live.len() as u64, bytes });
         for (key, holders) in live {
             if interrupt.is_set() {
                 return;

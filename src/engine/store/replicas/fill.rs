@@ -26,6 +26,8 @@ use crate::store::replicas::queue::Task;
 
 const PARALLEL: usize = 4;
 const FAILURES_MAX: usize = 20;
+/// The end of the message about copies that differ.
+pub const DEEP_ADVICE: &str = "; `lifeboat replica sync --deep` uses a key to tell which is right";
 
 /// Uses spare copies to distinguish good copies from damaged ones without a decryption key.
 #[derive(Clone, Copy, Debug)]
@@ -225,9 +227,8 @@ impl Set {
         let copies = self.readable_copies(key, limits::PACK_MAX_BYTES).await;
         let is_voted = key.is_contested() || member.queue.contains(key);
         let Some(right) = self.right_one(key, &copies, is_voted, vouching).await else {
-            let why = "the copies differ, and a key is needed to tell which is right: none was changed; \
-                 run `lifeboat replica sync --deep`";
-            return Err(self.too_few(key, "copy", why.into()));
+            let why = format!("the copies differ, and none was changed{DEEP_ADVICE}");
+            return Err(self.too_few(key, "copy", why));
         };
         for (other, _) in self.members.iter().zip(&copies).filter(|(_, one)| one.as_ref() != Some(&right)) {
             self.missed(other, key, Task::Put);

@@ -69,7 +69,7 @@ use crate::store::replicas::spec::{ReplicaSpec, SetOptions, majority};
 use crate::store::{ObjectMeta, Store, StoreFuture};
 use crate::sys::error::SysError;
 
-pub use crate::store::replicas::fill::{FillContext, Filled, SpareRules};
+pub use crate::store::replicas::fill::{DEEP_ADVICE, FillContext, Filled, SpareRules};
 pub use crate::store::replicas::member::{Member, is_answer};
 
 const NOTES_MAX: usize = 1000;

@@ -21,6 +21,7 @@ use crate::store::key::Key;
 use crate::store::memory::MemoryStore;
 use crate::store::random::mix;
 use crate::store::replicas::breaker::State;
+use crate::store::replicas::compare::Depth;
 use crate::store::replicas::meet::Token;
 use crate::store::replicas::pieces::{PIECE_BYTES, PIECES_PER_REPLICA};
 use crate::store::replicas::queue::Task;
@@ -279,7 +280,7 @@ fn an_empty_replica_is_filled_and_a_filling_goes_on_where_it_ended() {
     let filled = fill(None);
     assert_eq!((filled.copied_objects, filled.left_objects), (41, 0), "{filled:?}");
     assert_eq!(memories[2].len(), 42);
-    let compared = three.with_replicas(|set| set.compare(true, &Silent, &interrupt)).unwrap();
+    let compared = three.with_replicas(|set| set.compare(Depth::Contents, &Silent, &interrupt)).unwrap();
     assert!(compared.is_same(), "{compared:?}");
 }
 
@@ -335,7 +336,7 @@ fn a_sync_copies_what_was_acknowledged_and_not_what_the_others_deleted() {
         memories.iter().map(MemoryStore::len).collect::<Vec<_>>()
     };
     assert_eq!(sync([].into()), [2, 2, 3]);
-    let compared = client.with_replicas(|set| set.compare(false, &Silent, &interrupt)).unwrap();
+    let compared = client.with_replicas(|set| set.compare(Depth::Listings, &Silent, &interrupt)).unwrap();
     assert!(compared.is_same(), "{compared:?}");
     assert_eq!(compared.replicas[2].extra, ["snapshots/h/forgotten"]);
     assert_eq!(sync(compared.extra()), [3, 3, 3], "unless somebody says that it was lost");
@@ -396,7 +397,8 @@ fn comparing_tells_what_is_missing_cut_off_or_changed() {
     put(1, "packs/00/b", "0123");
     put(2, "packs/00/c", "012345678X");
     let interrupt = Interrupt::default();
-    let compare = |deep| client.with_replicas(|set| set.compare(deep, &Silent, &interrupt)).unwrap();
+    let compare =
+        |deep| client.with_replicas(|set| set.compare(Depth::deep_if(deep), &Silent, &interrupt)).unwrap();
     let cheap = compare(false);
     assert_eq!(cheap.replicas[0].missing, ["packs/00/a"]);
     assert_eq!(cheap.replicas[1].different, ["packs/00/b"]);

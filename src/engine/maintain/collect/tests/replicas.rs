@@ -8,10 +8,13 @@ use std::time::Duration;
 use bytes::Bytes;
 
 use crate::base::time::Clock as _;
+use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect::lost;
 use crate::maintain::collect::tests::stage::{Staged, failure};
 use crate::maintain::collect::tests::world::World;
 use crate::repo::forget::{self, DecisionKind, Decisions};
 use crate::repo::open::Repository;
+use crate::repo::read::ReadError;
 use crate::repo::session::SessionError;
 use crate::repo::{epoch_store, visible};
 use crate::store::client::Client;
@@ -195,4 +198,37 @@ fn a_snapshot_that_was_brought_back_stays_when_a_replica_returns_with_the_old_de
     }
     assert_eq!(visible::list(&world.client(), world.keyring()).unwrap().len(), 1);
     assert!(world.is_whole(&snapshot.id) && world.count("decisions/") == 0);
+}
+
+#[test]
+fn a_snapshot_that_was_brought_back_stays_when_a_replica_returns_with_a_forget_that_had_failed() {
+    let world = World::on(3);
+    let snapshot = world.back_up(&world.plain(), &[1]).unwrap();
+    let first_alone = world.repository("dies", client_of(&world.stores[..1], None));
+    world.forget(&first_alone, snapshot.id).unwrap();
+    world.forget(&without(&world, 0), snapshot.id).unwrap();
+    let client = client_of(&world.stores, Some(0));
+    let undo = Decisions::read(&client, world.keyring()).unwrap().undo(DecisionKind::Forget, &[snapshot.id]);
+    forget::decide(&client, world.keyring(), undo, world.clock.now()).unwrap();
+    for repository in [without(&world, 0), without(&world, 0), world.plain(), world.plain(), world.plain()] {
+        world.collect(&repository, Duration::ZERO).unwrap();
+        assert_eq!(visible::list(&world.client(), world.keyring()).unwrap().len(), 1);
+    }
+    assert!(world.is_whole(&snapshot.id) && world.count("decisions/") == 0);
+}
+
+#[test]
+fn a_chunk_that_a_slow_replica_did_not_list_is_not_called_damage() {
+    let world = World::on(3);
+    let id = world.back_up(&world.plain(), &[1]).unwrap().id;
+    let chunk = world.known().snapshots[&id].1[0];
+    let explained = |repository: Repository| {
+        let source = Box::new(ReadError::Missing { id: chunk });
+        lost::explain(&repository, CollectError::Damaged { id, path: "/001".into(), source })
+    };
+    assert!(matches!(explained(world.plain()), CollectError::Late));
+    for (store, key) in world.keys("packs/", 1).iter().flat_map(|key| [(1, key), (2, key)]) {
+        world.stores[store].delete_now(key).unwrap();
+    }
+    assert!(matches!(explained(world.plain()), CollectError::Thin { .. }));
 }

@@ -1,5 +1,5 @@
 //! Backups, collectors and people side by side, each operation in a random order, with crashes. They share
-//! one store, or three replicas that miss writes.
+//! one store, or three replicas that miss writes. In every third run, the collectors also repack.
 //!
 //! `LIFEBOAT_TEST_COLLECT_RUNS=100000` makes so many runs, `LIFEBOAT_TEST_COLLECT_SEED=N` begins at another
 //! seed. After every operation the chunks of all acknowledged snapshots must be there, and no reader may be
@@ -13,6 +13,7 @@ use std::thread;
 use std::time::Duration;
 
 use crate::base::time::Clock as _;
+use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::Ending;
 use crate::maintain::collect::tests::replicas::{StagedReplicas, client_of, client_with_rights};
 use crate::maintain::collect::tests::stage::{Broken, Dice, Stage, Staged};
@@ -153,7 +154,7 @@ impl Run {
             }
             let Ok(decisions) = Decisions::read(client, keyring) else { continue };
             let undo = decisions.undo(DecisionKind::Forget, &[chosen.id]);
-            if undo.undoes.is_empty() || forget::decide(client, keyring, undo, chosen.time).is_err() {
+            if forget::decide(client, keyring, undo, chosen.time).is_err() {
                 continue;
             }
             let answer = Visibility::read(client, keyring).map(|now| now.judge_return(chosen));
@@ -249,10 +250,12 @@ impl Run {
         let needed: std::collections::HashSet<_> =
             shown.iter().flat_map(|entry| known.snapshots[&entry.id].1.clone()).collect();
         drop(known);
-        assert_eq!(self.world.count("packs/"), needed.len(), "each chunk lies in one pack");
+        let packs = self.world.keys("packs/", 1);
+        let chunks = packs.iter().flat_map(|key| self.world.chunks_in(key)).count();
+        assert_eq!(chunks, needed.len(), "each chunk lies in one pack");
         assert_eq!(self.world.count("sessions/") + self.world.count("decisions/"), 0);
         let indexed = repository.load_index().unwrap();
-        assert_eq!(indexed.index().described().len(), needed.len(), "the index names what is there");
+        assert_eq!(indexed.index().described().len(), packs.len(), "the index names what is there");
         for entry in &shown {
             let root = entry.snapshot.as_ref().unwrap().root.read().unwrap();
             for file in indexed.read_tree(&root).unwrap() {
@@ -265,8 +268,9 @@ impl Run {
 /// Plays one run, and returns the number of its operations; panics if a promise is broken.
 fn play(seed: u64, replicas: usize, without: Without) -> u64 {
     let mut dice = Dice::new(seed);
+    let repack = seed.is_multiple_of(3).then_some(RepackLimits { max_unused_percent: 0.0, max_bytes: None });
     let run = Run {
-        world: World { ignores_the_floor: without == Without::Floor, ..World::on(replicas) },
+        world: World { ignores_the_floor: without == Without::Floor, repack, ..World::on(replicas) },
         stage: Stage::new(PROCESSES),
         without,
         dice: Mutex::new(Dice::new(seed ^ 1)),

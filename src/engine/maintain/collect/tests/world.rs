@@ -1,6 +1,8 @@
 //! A repository whose backups are a few chunks each, and a record of what must be there.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::convert::Infallible;
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
@@ -18,10 +20,10 @@ use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::CollectReport;
 use crate::maintain::collect::tests::replicas::client_of;
 use crate::maintain::collect::{CollectOptions, Context, collect};
-use crate::pack::reader::{chunk_id, pack_key, pack_name};
+use crate::pack::reader::{PackReader, chunk_id, pack_key, pack_name};
 use crate::pack::writer::PackWriter;
 use crate::repo::config::{ChunkerSpec, Config};
-use crate::repo::forget::{self, DecisionKind, New};
+use crate::repo::forget::{self, Decisions};
 use crate::repo::keyring::Keyring;
 use crate::repo::open::{LocalPaths, OpenError, Repository};
 use crate::repo::read::IndexedRepository;
@@ -87,6 +89,7 @@ pub struct World {
     pub interrupt: Interrupt,
     /// Backups count as acknowledged even if a collection has overtaken them.
     pub ignores_the_floor: bool,
+    /// If set, a backup puts all its files into one pack, so that there is something to repack.
     pub repack: Option<RepackLimits>,
     pub max_time: Option<Duration>,
     pub takes_over: bool,
@@ -169,7 +172,7 @@ impl World {
     pub fn lie(&self, repository: &Repository, content: u64) {
         let id = chunk_id(&KEYS.1.chunk_key(ChunkKind::Data), &bytes_of(content));
         let begun = repository.clone().begin_session("host", self.clock.now()).unwrap();
-        let mut rows = self.pack(&begun.1, ChunkKind::Data, id, &bytes_of(content + 1)).unwrap();
+        let mut rows = self.pack(&begun.1, ChunkKind::Data, &[(id, bytes_of(content + 1))]).unwrap();
         begun.0.publish(repository.keyring(), &mut rows).unwrap();
         begun.0.abandon();
     }
@@ -190,21 +193,25 @@ impl World {
         let keyring = indexed.repository().keyring();
         let mut needed = Vec::new();
         let mut tree = Vec::new();
-        let mut put = |kind: ChunkKind, bytes: &[u8]| -> Result<ChunkId, SessionError> {
-            let id = chunk_id(&KEYS.1.chunk_key(kind), bytes);
-            needed.push(id);
-            if !indexed.index().contains(&id) {
-                let mut rows = self.pack(indexed, kind, id, bytes).map_err(SessionError::Store)?;
+        let mut put = |kind: ChunkKind, contents: Vec<Vec<u8>>| -> Result<Vec<ChunkId>, SessionError> {
+            let key = KEYS.1.chunk_key(kind);
+            let mut chunks: Vec<_> =
+                contents.into_iter().map(|bytes| (chunk_id(&key, &bytes), bytes)).collect();
+            let ids: Vec<ChunkId> = chunks.iter().map(|(id, _)| *id).collect();
+            needed.extend(&ids);
+            chunks.retain(|(id, _)| !indexed.index().contains(id));
+            for chunks in chunks.chunks(if self.repack.is_some() { usize::MAX } else { 1 }) {
+                let mut rows = self.pack(indexed, kind, chunks).map_err(SessionError::Store)?;
                 session.publish(keyring, &mut rows)?;
             }
-            Ok(id)
+            Ok(ids)
         };
-        for content in contents {
-            let bytes = bytes_of(*content);
-            let ids = vec![put(ChunkKind::Data, &bytes)?];
-            encode_entry(&file(&format!("{content:03}"), ids, bytes.len() as u64), &mut tree).unwrap();
+        let ids = put(ChunkKind::Data, contents.iter().copied().map(bytes_of).collect())?;
+        for (content, id) in contents.iter().zip(ids) {
+            let size = bytes_of(*content).len() as u64;
+            encode_entry(&file(&format!("{content:03}"), vec![id], size), &mut tree).unwrap();
         }
-        let root = ChunkList { ids: vec![put(ChunkKind::Meta, &tree)?], indirect: false };
+        let root = ChunkList { ids: put(ChunkKind::Meta, vec![tree])?, indirect: false };
         let segments = session.segments();
         let time = self.clock.now();
         let snapshot = Snapshot {
@@ -252,15 +259,16 @@ impl World {
         &self,
         indexed: &IndexedRepository,
         kind: ChunkKind,
-        id: ChunkId,
-        bytes: &[u8],
+        chunks: &[(ChunkId, Vec<u8>)],
     ) -> Result<SegmentRows, crate::store::error::StoreError> {
         let mut writer = PackWriter::create(kind);
-        let mut frame = Vec::new();
-        Compressor::new(3).unwrap().compress(bytes, &mut frame).unwrap();
-        writer.push(&frame, bytes.len() as u32, vec![(id, bytes.len() as u32)]);
+        for (id, bytes) in chunks {
+            let mut frame = Vec::new();
+            Compressor::new(3).unwrap().compress(bytes, &mut frame).unwrap();
+            writer.push(&frame, bytes.len() as u32, vec![(*id, bytes.len() as u32)]);
+        }
         let pack = writer.finish(KEYS.1.pack_recipient(kind)).unwrap();
-        self.known().packs.insert(pack.name, vec![id]);
+        self.known().packs.insert(pack.name, chunks.iter().map(|(id, _)| *id).collect());
         let sealed_len = pack.body.len() as u64;
         indexed.repository().client().create(&Key::new(pack_key(&pack.name))?, pack.body)?;
         let mut rows = SegmentRows::default();
@@ -295,7 +303,7 @@ impl World {
 
     pub fn forget(&self, repository: &Repository, id: SnapshotId) -> Result<(), forget::DecisionError> {
         self.known().unwanted.insert(id);
-        let new = New { deed: DecisionKind::Forget, snapshots: vec![id], until: None, undoes: vec![] };
+        let new = Decisions::read(repository.client(), &KEYS.1)?.forget(&[id]);
         forget::decide(repository.client(), &KEYS.1, new, self.clock.now()).map(drop)
     }
 
@@ -312,10 +320,23 @@ impl World {
 
     /// The chunks that a majority of the stores has.
     pub fn chunks_there(&self) -> HashSet<ChunkId> {
-        let packs = self.keys("packs/", self.stores.len() / 2 + 1);
-        let known = self.known();
-        let names = packs.iter().filter_map(|key| pack_name(key.as_str()));
-        names.flat_map(|name| known.packs[&name].clone()).collect()
+        self.keys("packs/", self.stores.len() / 2 + 1).iter().flat_map(|key| self.chunks_in(key)).collect()
+    }
+
+    /// The chunks of a stored pack. Those that a collector has written are read from the pack itself.
+    pub fn chunks_in(&self, key: &Key) -> Vec<ChunkId> {
+        let read = || {
+            let body = self.stores.iter().find_map(|store| store.get_now(key, u64::MAX).ok()).unwrap();
+            let mut fetch =
+                |at: Range<u64>| Ok::<_, Infallible>(body.slice(at.start as usize..at.end as usize));
+            let identities =
+                [KEYS.1.meta_identities("tests").unwrap(), KEYS.1.data_identities("tests").unwrap()];
+            let reader =
+                identities.iter().find_map(|one| PackReader::open(one, body.len() as u64, fetch).ok());
+            let blocks = reader.unwrap().read_directory(&mut fetch).unwrap().blocks;
+            blocks.into_iter().flat_map(|block| block.chunks).map(|(id, _)| id).collect()
+        };
+        self.known().packs.entry(pack_name(key.as_str()).unwrap()).or_insert_with(read).clone()
     }
 
     /// Whether everything that the snapshot needs is there.

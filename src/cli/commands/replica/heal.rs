@@ -1,0 +1,121 @@
+//! Replaces damaged copies with good ones from other replicas, for `replica sync --deep` and `repair`.
+
+use std::collections::{BTreeSet, HashMap};
+
+use bytes::Bytes;
+use serde::Serialize;
+
+use crate::base::ids::PackName;
+use crate::base::limits;
+use crate::cli::commands::replica::status;
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::index::rows::PackRow;
+use crate::repo::copies::{Verdict, verdict};
+use crate::repo::open::Repository;
+use crate::repo::spare;
+use crate::store::client::Client;
+use crate::store::key::Key;
+use crate::store::replicas::compare::Depth;
+
+/// An object that could not be repaired.
+#[derive(Serialize)]
+pub struct Unrepaired {
+    pub key: String,
+    pub why: &'static str,
+}
+
+/// The damaged objects found, split by whether they were repaired.
+#[derive(Default)]
+pub struct Healed {
+    pub repaired: Vec<String>,
+    pub unrepaired: Vec<Unrepaired>,
+}
+
+/// Compares the copies to this `depth`, and replaces bad ones with good ones; needs a restorer's key.
+pub fn heal(
+    context: &Context,
+    repository: &Repository,
+    depth: Depth,
+    is_dry_run: bool,
+) -> Result<Healed, Failure> {
+    let indexed = repository.clone().load_index()?;
+    let client = indexed.repository().client();
+    let packs: HashMap<PackName, PackRow> =
+        indexed.index().packs().into_iter().map(|row| (row.name, row)).collect();
+    let comparison = status::compare(context, client, depth)?;
+    let uneven: BTreeSet<&String> =
+        comparison.replicas.iter().flat_map(|one| one.different.iter().chain(&one.unreadable)).collect();
+    let mut healed = Healed::default();
+    for name in uneven {
+        let Ok(key) = Key::new(name.clone()) else { continue };
+        let spares = spares(client, &key);
+        let judge = |body: &Bytes| match spares.is_empty() {
+            true => verdict(indexed.repository().keyring(), &|pack| packs.get(pack).copied(), &key, body),
+            false if spares.contains(body) => Verdict::Good,
+            false => Verdict::Bad,
+        };
+        match good_copy(client, &key, &judge)
+            .and_then(|good| if is_dry_run { Ok(()) } else { spread(client, &key, &good) })
+        {
+            Ok(()) => healed.repaired.push(name.clone()),
+            Err(why) => healed.unrepaired.push(Unrepaired { key: name.clone(), why }),
+        }
+    }
+    Ok(healed)
+}
+
+/// The contents of `key` according to each of its intact spare copies.
+fn spares(client: &Client, key: &Key) -> Vec<Bytes> {
+    let mut found = Vec::new();
+    if let Some(name) = (spare::VOUCHING.spare_of)(key) {
+        client.each_copy(&name, limits::SNAPSHOT_MAX_BYTES, |copy| {
+            found.extend(spare::decode(key, &copy));
+            false
+        });
+    }
+    found
+}
+
+/// A verified copy of `key`, or the majority's if it cannot be verified.
+fn good_copy(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> Result<Bytes, &'static str> {
+    let mut copies: Vec<Bytes> = Vec::new();
+    client.each_copy(key, limits::PACK_MAX_BYTES, |body| {
+        copies.push(body);
+        false
+    });
+    let total = copies.len();
+    let verdicts: Vec<Verdict> = copies.iter().map(judge).collect();
+    let good: Vec<&Bytes> = copies
+        .iter()
+        .zip(&verdicts)
+        .filter(|(_, one)| **one == Verdict::Good)
+        .map(|(body, _)| body)
+        .collect();
+    let votes = |body: &Bytes| copies.iter().filter(|other| *other == body).count();
+    let chosen = match good.first() {
+        // After racing writes, several copies may verify; the copy held by a majority won the race.
+        Some(first) => match good.iter().find(|body| votes(body) * 2 > total) {
+            Some(most) => most,
+            None if good.iter().all(|body| body == first) => first,
+            None => return Err("several copies are valid, but differ, and no majority decides"),
+        },
+        None if verdicts.contains(&Verdict::Unknown) => {
+            match copies.iter().find(|body| votes(body) * 2 > total && total > 2) {
+                Some(most) => most,
+                None => return Err("no majority shows which copy is right, and this key cannot verify it"),
+            }
+        }
+        None => return Err("all copies are damaged"),
+    };
+    Ok(chosen.clone())
+}
+
+/// Overwrites every other copy of `key` with `good`.
+fn spread(client: &Client, key: &Key, good: &Bytes) -> Result<(), &'static str> {
+    match client.heal(key, limits::PACK_MAX_BYTES, &|body| body == good) {
+        Some(rescued) if rescued.is_everywhere => Ok(()),
+        Some(_) => Err("a replica could not be reached, or its copy could not be replaced"),
+        None => Err("the good copy can no longer be read"),
+    }
+}
