@@ -22,7 +22,7 @@ Beside the tools stand limits, which do less than a backup must: reading all, co
 without deduplication or encryption. The table shows medians, and the median over the rounds of peer ÷
 reference, where the reference is lifeboat, or the first tool if it is not among them: above 1, the reference
 is faster or smaller. Peak memory is the largest resident set of a process of the command; CPU counts all of
-them. The interpreter that starts them bounds the former from below by some 20 MB.
+them. The resident set includes the program's own code; GNU time must be installed to measure it.
 
 `--history 100` measures something else: so many backups of a tree that changes a little before each, forgetting the
 older half of them, and freeing their space, until at most 5 % of what is left is unused. Time and CPU are sums over the
@@ -182,12 +182,14 @@ def install(name, work):
 def measure(command, log, environment=None, directory=None):
     """Runs a command on a quiet disk; ends the program if it fails."""
     os.sync()
+    # A child of this script would report at least this script's peak memory, so GNU time starts the command.
+    peak = Path(f"{log}.peak").absolute()
     with open(log, "ab") as output:
         output.write(f"\n$ {' '.join(map(str, command))}\n".encode())
         output.flush()
         start = time.monotonic()
         child = subprocess.Popen(
-            list(map(str, command)), env=environment, cwd=directory,
+            ["/usr/bin/time", "-f", "%M", "-o", peak, *map(str, command)], env=environment, cwd=directory,
             stdin=subprocess.DEVNULL, stdout=output, stderr=output,
         )  # fmt: skip
         _, status, usage = os.wait4(child.pid, 0)
@@ -198,7 +200,7 @@ def measure(command, log, environment=None, directory=None):
     return {
         "seconds": seconds,
         "cpu_seconds": usage.ru_utime + usage.ru_stime,
-        "peak_bytes": usage.ru_maxrss * 1024,
+        "peak_bytes": int(peak.read_text()) * 1024,
     }
 
 
@@ -290,7 +292,7 @@ def histories(options, tools, log):
             for directory in ("home", "cache", "config", "state", "out"):
                 (tool.area / directory).mkdir(parents=True)
             tool.kept = options.history // 2
-            tree, out, count = corpora.Changing(options.work / "run/changing"), tool.area / "out", iter(range(1 << 30))
+            tree, out, count = corpora.Changing(options.work / "run/changing", options.files), tool.area / "out", iter(range(1 << 30))
 
             def step(kind):
                 command = tool.commands(tree.path, f"archive-{next(count)}", out)[kind]
@@ -376,6 +378,7 @@ def arguments():
     parser.add_argument("--tool", default=",".join(TOOLS), help="a list (default: %(default)s)")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--history", type=int, metavar="N", help="measure the life of a repository with N backups instead")
+    parser.add_argument("--files", type=int, default=3000, help="in the tree of --history (default: %(default)s)")
     parser.add_argument("--lifeboat", metavar="PATH", help="the same as --program lifeboat=PATH")
     parser.add_argument("--program", action="append", default=[], metavar="TOOL=PATH")
     parser.add_argument("--identity", action="store_true", help="open lifeboat by an age identity")

@@ -81,24 +81,24 @@ class Corpus:
 
 
 class Changing:
-    """3,000 files of 100 MB in all, of which some change, come and go before each backup; the same for all tools."""
+    """Files of 35 KB on average, of which one in a hundred changes, comes or goes before each backup; the same for all tools."""
 
-    def __init__(self, path):
-        self.path, self.random = Path(path), random.Random(5)
+    def __init__(self, path, files):
+        self.path, self.files, self.random = Path(path), files, random.Random(5)
         shutil.rmtree(self.path, ignore_errors=True)
-        for number in range(3000):
+        for number in range(files):
             self.write(number)
 
     def write(self, number):
-        file = self.path / f"{number % 60:02}" / f"{number}"
+        file = self.path / f"{number % (self.files // 50):02}" / f"{number}"
         file.parent.mkdir(parents=True, exist_ok=True)
         size = int(min(self.random.lognormvariate(9.4, 1.5), 1 << 22))
         file.write_bytes(self.random.randbytes(size // 2).hex().encode())
 
     def change(self):
-        for _ in range(30):
-            self.write(self.random.randrange(3100))
-        for file in self.random.sample(sorted(self.path.rglob("*/*")), 5):
+        for _ in range(self.files // 100):
+            self.write(self.random.randrange(self.files * 31 // 30))
+        for file in self.random.sample(sorted(self.path.rglob("*/*")), self.files // 600):
             file.unlink()
         with open(max(self.path.rglob("*/*"), key=lambda file: (file.stat().st_size, file)), "ab") as largest:
             largest.write(self.random.randbytes(20_000))

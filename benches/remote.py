@@ -364,6 +364,7 @@ def main():
     parser.add_argument("--source", default="file,small")
     parser.add_argument("--mode", choices=["compare", "counts", "replicas", "history"], default="compare")
     parser.add_argument("--backups", type=int, default=100, help="of --mode history")
+    parser.add_argument("--files", type=int, default=3000, help="in the tree of --mode history")
     parser.add_argument("--program", action="append", default=[], metavar="TOOL=PATH")
     parser.add_argument("--small", action="store_true", help="256 MiB and 2,000 files instead of 4 GiB and 100,000")
     parser.add_argument("--json", type=Path)
@@ -417,7 +418,7 @@ def histories(options, log):
         for _ in range(options.rounds):
             for name, program in programs.items():
                 tool = Remote(name, program, options.work / "remote/run" / name, proxy.port)
-                tree = corpora.Changing(options.work / "remote/run/changing")
+                tree = corpora.Changing(options.work / "remote/run/changing", options.files)
 
                 def step(kind):
                     proxy.take()

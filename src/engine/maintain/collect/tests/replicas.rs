@@ -116,9 +116,9 @@ impl Store for StagedReplicas {
 
     fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
         let begin = || drop(self.staged.inner.create_now(key, &body));
-        Box::pin(std::future::ready(
-            self.staged.act_in_parts(begin, || self.replicas.create(key, body.clone())),
-        ))
+        let act = || self.staged.act_in_parts(begin, || self.replicas.create(key, body.clone()));
+        // Repacking uploads from a thread of the runtime.
+        Box::pin(std::future::ready(tokio::task::block_in_place(act)))
     }
 
     fn put<'a>(&'a self, _: &'a Key, _: Bytes) -> StoreFuture<'a, ()> {

@@ -56,15 +56,16 @@ const LEAVING: usize = 0;
 const COLLECTORS: usize = 2;
 const PROCESSES: usize = BACKUPS + COLLECTORS + 1;
 
-struct Run {
+struct Run<'a> {
     world: World,
     stage: Arc<Stage>,
     without: Without,
     dice: Mutex<Dice>,
+    repacked: &'a AtomicU64,
     seen: Mutex<Option<(blake3::Hash, Visibility)>>,
 }
 
-impl Run {
+impl Run<'_> {
     fn roll(&self, sides: u64) -> u64 {
         self.dice.lock().unwrap().roll(sides)
     }
@@ -129,7 +130,8 @@ impl Run {
             let patience = Duration::from_secs(if dice.roll(3) == 0 { 1 << 40 } else { 0 });
             let repository = self.process(process, eagerness, broken);
             // Whatever fails is carried on by the next.
-            let _ = self.world.collect(&repository, patience);
+            let report = self.world.collect(&repository, patience);
+            self.repacked.fetch_add(report.map_or(0, |report| report.packs_repacked), Ordering::Relaxed);
         }
     }
 
@@ -266,7 +268,7 @@ impl Run {
 }
 
 /// Plays one run, and returns the number of its operations; panics if a promise is broken.
-fn play(seed: u64, replicas: usize, without: Without) -> u64 {
+fn play(seed: u64, replicas: usize, without: Without, repacked: &AtomicU64) -> u64 {
     let mut dice = Dice::new(seed);
     let repack = seed.is_multiple_of(3).then_some(RepackLimits { max_unused_percent: 0.0, max_bytes: None });
     let run = Run {
@@ -274,6 +276,7 @@ fn play(seed: u64, replicas: usize, without: Without) -> u64 {
         stage: Stage::new(PROCESSES),
         without,
         dice: Mutex::new(Dice::new(seed ^ 1)),
+        repacked,
         seen: Mutex::default(),
     };
     let mishaps = [0, 5, 30][dice.roll(3) as usize];
@@ -316,7 +319,7 @@ fn number(name: &str, otherwise: u64) -> u64 {
 /// that failed.
 fn first_failure(seeds: std::ops::Range<u64>, replicas: usize, without: Without) -> Option<u64> {
     let next = AtomicU64::new(seeds.start);
-    let (failed, operations) = (Mutex::new(None), AtomicU64::new(0));
+    let (failed, operations, repacked) = (Mutex::new(None), AtomicU64::new(0), AtomicU64::new(0));
     thread::scope(|scope| {
         for _ in 0..4 {
             scope.spawn(|| {
@@ -325,7 +328,7 @@ fn first_failure(seeds: std::ops::Range<u64>, replicas: usize, without: Without)
                     if seed >= seeds.end {
                         return;
                     }
-                    match catch_unwind(|| play(seed, replicas, without)) {
+                    match catch_unwind(|| play(seed, replicas, without, &repacked)) {
                         Ok(count) => drop(operations.fetch_add(count, Ordering::Relaxed)),
                         Err(_) => *failed.lock().unwrap() = Some(seed),
                     }
@@ -333,8 +336,10 @@ fn first_failure(seeds: std::ops::Range<u64>, replicas: usize, without: Without)
             });
         }
     });
-    println!("{} operations in runs that held", operations.into_inner());
-    failed.into_inner().unwrap()
+    let (failed, repacked) = (failed.into_inner().unwrap(), repacked.into_inner());
+    println!("{} operations in runs that held, {repacked} packs repacked", operations.into_inner());
+    assert!(failed.is_some() || repacked > 0 || seeds.end - seeds.start < 100, "no run has repacked");
+    failed
 }
 
 #[test]
