@@ -15,7 +15,7 @@ use crate::cli::published::SiteFiles;
 use crate::cli::settings;
 use crate::cli::settings::model::Settings;
 use crate::cli::settings::repository::RepositorySettings;
-use crate::health::problems::Problem;
+use crate::health::picture::Problem;
 use crate::repo::slots::list_slots;
 use crate::store::client::Client;
 use crate::store::directory_of;

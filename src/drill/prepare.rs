@@ -8,9 +8,8 @@ use crate::base::monitor::{Interrupt, Monitor};
 use crate::base::time::Clock;
 use crate::drill::error::DrillError;
 use crate::drill::record::{Rehearsal, Tested, Verdict};
-use crate::drill::rehearse::database_of;
 use crate::plan::apply::Operator;
-use crate::plan::artefact::Plan;
+use crate::plan::artefact::{Plan, Step};
 use crate::plan::build::{self, build};
 use crate::plan::error::PlanError;
 use crate::plan::file::check::check;
@@ -279,4 +278,9 @@ fn built(context: &Context<'_>, mut file: PlanFile, source: &str, number: usize)
     file.target.root = Some(root.display().to_string());
     (file.target.image, file.target.size, file.target.keep) = (None, None, false);
     context.plan(&file, source)
+}
+
+/// The dump that `step` loads, from an id such as `databases/database:main:load:shop`.
+pub fn database_of(step: &Step) -> Option<&str> {
+    step.id.split_once("/database:")?.1.split(':').next()
 }

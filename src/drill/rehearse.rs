@@ -11,7 +11,7 @@ use crate::base::time::Timestamp;
 use crate::browse::reading::Reading;
 use crate::drill::compare::{Compared, Part, compare};
 use crate::drill::error::DrillError;
-use crate::drill::prepare::{Context, FILES, Prepared};
+use crate::drill::prepare::{Context, FILES, Prepared, database_of};
 use crate::drill::record::{MATCHES, Rehearsal, Verdict};
 use crate::plan::apply::commands::RUN_VARIABLE;
 use crate::plan::apply::record::{RunRecord, StepRecord};
@@ -279,11 +279,6 @@ pub fn left_out(check: &str, has_rows: bool) -> String {
 fn verifies_itself((step, _): &(&Step, &StepRecord)) -> bool {
     let is_repeatable = matches!(&step.work, Work::Action(action) if action.repeatable);
     step.id.ends_with(":load") && is_repeatable
-}
-
-/// The dump that `step` loads, from an id such as `databases/database:main:load:shop`.
-pub fn database_of(step: &Step) -> Option<&str> {
-    step.id.split_once("/database:")?.1.split(':').next()
 }
 
 fn why(known: &StepRecord) -> &str {

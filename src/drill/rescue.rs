@@ -21,9 +21,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use crate::drill::error::DrillError;
-use crate::drill::prepare::{Context, DATABASE, FILES, components};
+use crate::drill::prepare::{Context, DATABASE, FILES, components, database_of};
 use crate::drill::record::{Rehearsal, Verdict};
-use crate::drill::rehearse::{NEVER_COMPARED, age, applied, database_of, examine, judge};
+use crate::drill::rehearse::{NEVER_COMPARED, age, applied, examine, judge};
 use crate::drill::rescue::jobs::Job;
 use crate::drill::rescue::used::NOT_RESTORED;
 use crate::drill::rescues::{Loading, Rescue};

@@ -50,7 +50,8 @@ use crate::store::inline::InlineStore;
 use crate::store::memory::MemoryStore;
 use crate::store::random::Random;
 use crate::store::recording::RecordingStore;
-use crate::store::tuning::{Tuning, wrap_with};
+use crate::store::remote::wrap_with;
+use crate::store::tuning::Tuning;
 use crate::sys::clock::SystemClock;
 
 use trees::{noise, tree};

@@ -2,36 +2,14 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
-
 use crate::base::time::Timestamp;
-use crate::health::picture::{JobHealth, RepositoryHealth, ago, span};
+use crate::health::picture::{Goal, JobHealth, RepositoryHealth, ago, span};
 use crate::health::record::Attempt;
 use crate::notify::alarm::{Lapse, advice};
 use crate::notify::event::{Event, Outcome};
 use crate::text::escape::shell;
 
 const DAY_SECONDS: i64 = 86_400;
-
-/// One objective of one job, or of its repository.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Goal {
-    /// As in events: `backup`, `check`, `drill`, `recovery`, `replica`, `lock-audit`.
-    pub kind: &'static str,
-    /// The job's name, or the repository's.
-    pub name: String,
-    pub host: String,
-    pub is_missed: bool,
-    /// When the goal will be missed unless something is done, in Unix seconds; null if it has no deadline.
-    pub due: Option<i64>,
-    /// A human-readable description of the goal's state.
-    pub text: String,
-    /// The command to run if the goal is missed.
-    pub command: String,
-    /// For recurring tasks: the host that owns the data, the last success, and its maximum age.
-    #[serde(skip)]
-    pub habit: Option<(String, Option<Timestamp>, Duration)>,
-}
 
 impl Goal {
     /// True if an alert is due. A task that has never run is reported only once it is overdue.

@@ -1,9 +1,9 @@
 //! Combines run records and repository state by job and repository.
 
 use crate::base::time::Timestamp;
+use crate::health::goals::goals;
 use crate::health::objectives::Objectives;
-use crate::health::picture::{JobHealth, RepositoryHealth};
-use crate::health::problems::Problem;
+use crate::health::picture::{Health, JobHealth, Problem, RepositoryHealth};
 use crate::health::record::{Day, Figures, Record};
 use crate::health::seen::Seen;
 
@@ -133,6 +133,37 @@ impl Knowledge {
             locks_audited: audit.map(|audit| audit.ended),
             last_check,
         }
+    }
+}
+
+impl Health {
+    pub fn new(knowledge: &Knowledge) -> Self {
+        let now = knowledge.now;
+        let mut names: Vec<&String> = knowledge.jobs.iter().map(|job| &job.repository).collect();
+        names.extend(knowledge.seen.iter().map(|seen| &seen.repository));
+        names.sort();
+        names.dedup();
+        let repositories: Vec<RepositoryHealth> =
+            names.into_iter().map(|name| knowledge.repository(name)).collect();
+        let own = knowledge.jobs.iter().map(|job| knowledge.own_job(job));
+        let mut jobs: Vec<JobHealth> = own.chain(knowledge.other_jobs()).collect();
+        for job in &mut jobs {
+            let repository = repositories.iter().find(|one| one.repository == job.repository);
+            job.goals = goals(job, repository.unwrap_or(&RepositoryHealth::default()), &knowledge.host, now);
+        }
+        let mut health = Self {
+            schema: "lifeboat.status/1",
+            time: now,
+            host: knowledge.host.clone(),
+            is_met: jobs.iter().flat_map(|job| &job.goals).all(|goal| !goal.is_missed),
+            has_objectives: jobs.iter().any(|job| job.objectives != Objectives::default()),
+            jobs,
+            repositories,
+            problems: Vec::new(),
+            undelivered: knowledge.undelivered,
+        };
+        health.problems = health.find_problems(knowledge);
+        health
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! - `record`: runs with their times and results; `seen`: the repository's last answer
 //! - `knowledge`: both together; `objectives`: the limits from the configuration
-//! - `picture`, `goals`, `problems`: the comparison of both, with a command for each problem
+//! - `goals`, `problems`: the comparison of both, with a command for each problem; `picture`: its result
 //! - `screen`, `page`, `monitor`: output for a terminal, a browser and monitors. They evaluate nothing
 //!   themselves.
 //! - `change`: detects backups in which suspiciously much has changed

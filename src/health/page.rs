@@ -4,8 +4,7 @@ use std::fmt::Write as _;
 
 use chrono::{DateTime, Datelike as _};
 
-use crate::health::picture::{Health, JobHealth};
-use crate::health::problems::Problem;
+use crate::health::picture::{Health, JobHealth, Problem};
 use crate::health::record::Day;
 use crate::health::screen::{cells_of, knowledge};
 use crate::text::format;

@@ -1,15 +1,33 @@
 //! The state of all backups compared with their objectives, shared by every command that reports it.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use serde::Serialize;
 
 use crate::base::time::Timestamp;
-use crate::health::goals::{Goal, goals};
-use crate::health::knowledge::Knowledge;
 use crate::health::objectives::Objectives;
-use crate::health::problems::{Problem, SCHEDULE};
 use crate::health::record::{Attempt, Day, Figures, Replica};
+
+/// One objective of one job, or of its repository.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Goal {
+    /// As in events: `backup`, `check`, `drill`, `recovery`, `replica`, `lock-audit`.
+    pub kind: &'static str,
+    /// The job's name, or the repository's.
+    pub name: String,
+    pub host: String,
+    pub is_missed: bool,
+    /// When the goal will be missed unless something is done, in Unix seconds; null if it has no deadline.
+    pub due: Option<i64>,
+    /// A human-readable description of the goal's state.
+    pub text: String,
+    /// The command to run if the goal is missed.
+    pub command: String,
+    /// For recurring tasks: the host that owns the data, the last success, and its maximum age.
+    #[serde(skip)]
+    pub habit: Option<(String, Option<Timestamp>, Duration)>,
+}
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
 pub struct JobHealth {
@@ -69,6 +87,39 @@ impl RepositoryHealth {
     }
 }
 
+/// The subject of problems with timers and cron files.
+pub const SCHEDULE: &str = "schedule";
+
+/// Something that the administrator should do.
+#[derive(Clone, Debug, PartialEq, Serialize)]
+pub struct Problem {
+    /// The job, the repository or the run.
+    pub about: String,
+    pub text: String,
+    /// A command that fixes the problem or shows more detail.
+    pub command: String,
+    /// True for missed objectives and damage.
+    pub is_critical: bool,
+}
+
+impl From<&Goal> for Problem {
+    fn from(goal: &Goal) -> Self {
+        Self {
+            about: goal.name.strip_suffix("/data").unwrap_or(&goal.name).to_owned(),
+            text: goal.text.clone(),
+            command: goal.command.clone(),
+            is_critical: true,
+        }
+    }
+}
+
+impl Problem {
+    /// A problem that is not critical.
+    pub fn new(about: &str, text: String, command: String) -> Self {
+        Self { about: about.to_owned(), text, command, is_critical: false }
+    }
+}
+
 /// The health of all jobs and repositories.
 #[derive(Clone, Debug, Serialize)]
 pub struct Health {
@@ -86,35 +137,6 @@ pub struct Health {
 }
 
 impl Health {
-    pub fn new(knowledge: &Knowledge) -> Self {
-        let now = knowledge.now;
-        let mut names: Vec<&String> = knowledge.jobs.iter().map(|job| &job.repository).collect();
-        names.extend(knowledge.seen.iter().map(|seen| &seen.repository));
-        names.sort();
-        names.dedup();
-        let repositories: Vec<RepositoryHealth> =
-            names.into_iter().map(|name| knowledge.repository(name)).collect();
-        let own = knowledge.jobs.iter().map(|job| knowledge.own_job(job));
-        let mut jobs: Vec<JobHealth> = own.chain(knowledge.other_jobs()).collect();
-        for job in &mut jobs {
-            let repository = repositories.iter().find(|one| one.repository == job.repository);
-            job.goals = goals(job, repository.unwrap_or(&RepositoryHealth::default()), &knowledge.host, now);
-        }
-        let mut health = Self {
-            schema: "lifeboat.status/1",
-            time: now,
-            host: knowledge.host.clone(),
-            is_met: jobs.iter().flat_map(|job| &job.goals).all(|goal| !goal.is_missed),
-            has_objectives: jobs.iter().any(|job| job.objectives != Objectives::default()),
-            jobs,
-            repositories,
-            problems: Vec::new(),
-            undelivered: knowledge.undelivered,
-        };
-        health.problems = health.find_problems(knowledge);
-        health
-    }
-
     /// All goals, deduplicated. If several jobs set the same repository goal, the strictest wins.
     pub fn goals(&self) -> Vec<&Goal> {
         let mut strictest: BTreeMap<String, &Goal> = BTreeMap::new();
@@ -161,7 +183,7 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::health::knowledge::JobFacts;
+    use crate::health::knowledge::{JobFacts, Knowledge};
     use crate::health::record::Records;
     use crate::health::record::tests::{attempt, time};
     use crate::health::seen::{Seen, Series};

@@ -1,33 +1,16 @@
 //! Problems that need attention, each with a command that helps.
 
-use serde::Serialize;
-
 use crate::base::time::Timestamp;
-use crate::health::goals::{Goal, backup_command};
+use crate::health::goals::backup_command;
 use crate::health::knowledge::Knowledge;
-use crate::health::picture::{Health, ago};
+use crate::health::picture::{Goal, Health, Problem, ago};
 use crate::health::record::{Attempt, Record};
 use crate::notify::event::Outcome;
 use crate::text::escape::shell;
 use crate::text::format;
 
-/// The subject of problems with timers and cron files.
-pub const SCHEDULE: &str = "schedule";
-
 /// Data about other hosts is considered stale after this many seconds.
 const SEEN_FRESH_SECONDS: i64 = 86_400;
-
-/// Something that the administrator should do.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Problem {
-    /// The job, the repository or the run.
-    pub about: String,
-    pub text: String,
-    /// A command that fixes the problem or shows more detail.
-    pub command: String,
-    /// True for missed objectives and damage.
-    pub is_critical: bool,
-}
 
 impl Health {
     /// All problems, missed objectives first.
@@ -104,24 +87,6 @@ impl Health {
         };
         let is_critical = last.outcome == Outcome::Damage;
         Some(Problem { is_critical, ..Problem::new(&record.name, text, command) })
-    }
-}
-
-impl From<&Goal> for Problem {
-    fn from(goal: &Goal) -> Self {
-        Self {
-            about: goal.name.strip_suffix("/data").unwrap_or(&goal.name).to_owned(),
-            text: goal.text.clone(),
-            command: goal.command.clone(),
-            is_critical: true,
-        }
-    }
-}
-
-impl Problem {
-    /// A problem that is not critical.
-    pub fn new(about: &str, text: String, command: String) -> Self {
-        Self { about: about.to_owned(), text, command, is_critical: false }
     }
 }
 

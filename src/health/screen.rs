@@ -3,8 +3,7 @@
 use unicode_width::UnicodeWidthStr as _;
 
 use crate::base::time::Timestamp;
-use crate::health::picture::{Health, JobHealth, ago, span};
-use crate::health::problems::Problem;
+use crate::health::picture::{Health, JobHealth, Problem, ago, span};
 use crate::text::style::Style;
 use crate::text::table::{Shrink, Table};
 use crate::text::{escape, format};

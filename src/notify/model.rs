@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use crate::notify::event::{Outcome, Severity};
 use crate::notify::quiet::QuietHours;
-use crate::notify::template::Template;
 use crate::text::zone::Zone;
 
 /// The source of a secret, which is read only when needed, and never stored.
@@ -337,6 +336,21 @@ impl Rule {
             severity: None,
         }
     }
+}
+
+/// A custom message template.
+#[derive(Clone, Debug, Default)]
+pub struct Template {
+    /// The event kinds to match; empty matches all.
+    pub events: Vec<String>,
+    /// The outcomes to match; empty matches all.
+    pub on: Vec<Outcome>,
+    /// The audience to match; `None` matches all.
+    pub audience: Option<Audience>,
+    /// The subject, in one line.
+    pub title: Option<String>,
+    /// The text below the title.
+    pub text: Option<String>,
 }
 
 #[derive(Clone, Debug)]

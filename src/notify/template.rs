@@ -3,28 +3,13 @@
 //! A template is text with placeholders such as `{job}`. Configuration checks reject unknown names.
 
 use crate::base::time::Timestamp;
-use crate::notify::event::{Action, Event, Outcome};
-use crate::notify::model::Audience;
+use crate::notify::event::{Action, Event};
+use crate::notify::model::{Audience, Template};
 use crate::text::zone::Zone;
 
 /// Valid placeholder names, in addition to `details.NAME`.
 pub const NAMES: &[&str] =
     &["title", "text", "kind", "outcome", "severity", "job", "host", "key", "id", "time", "details", "began"];
-
-/// A custom message template.
-#[derive(Clone, Debug, Default)]
-pub struct Template {
-    /// The event kinds to match; empty matches all.
-    pub events: Vec<String>,
-    /// The outcomes to match; empty matches all.
-    pub on: Vec<Outcome>,
-    /// The audience to match; `None` matches all.
-    pub audience: Option<Audience>,
-    /// The subject, in one line.
-    pub title: Option<String>,
-    /// The text below the title.
-    pub text: Option<String>,
-}
 
 /// The text of one message.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::time::Timestamp;
-use crate::restore::in_use::InUse;
+use crate::restore::error::InUse;
 use crate::text::format;
 
 /// Expected times, objectives, free space and packs to warm up.

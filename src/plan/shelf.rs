@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::plan::apply::directory;
 use crate::plan::apply::keep::{self, ID_LEN, plan_of};
+use crate::plan::apply::{directory, record};
 use crate::plan::artefact::Plan;
 use crate::plan::error::PlanError;
 use crate::sys::file::create_private_dir;
@@ -56,7 +56,7 @@ pub fn newest(state_dir: &Path) -> Result<Plan, PlanError> {
 
 /// The files of all stored plans.
 fn kept(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
-    let mut paths = keep::listed(state_dir)?;
+    let mut paths = record::listed(state_dir)?;
     paths.retain(|path| plan_of(path).is_some());
     Ok(paths)
 }

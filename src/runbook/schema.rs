@@ -3,8 +3,8 @@
 use toml::de::DeValue;
 
 use crate::notify::event::Severity;
+use crate::runbook::expr::is_name;
 use crate::runbook::model::{InputKind, Phase, SCHEMA};
-use crate::runbook::read::is_name;
 use crate::schema::values::command;
 use crate::schema::{Field, Kind, Variant, field, join, required, variant};
 

@@ -20,6 +20,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
+use crate::base::hex::percent_decode;
 use crate::base::monitor::Interrupt;
 use crate::base::time::Clock;
 use crate::runbook::answer::{NOTE_MAX_CHARS, judge, leave};
@@ -28,7 +29,6 @@ use crate::runbook::link::{Grant, Links};
 use crate::runbook::record::{Answer, Mode, OperatorAction};
 use crate::runbook::runs::Runs;
 use crate::runbook::state::{RunState, StepState};
-use crate::store::place::percent_decode;
 use crate::text::html::{escape as html, page as whole_page};
 
 const BODY_MAX_BYTES: usize = 128 << 10;

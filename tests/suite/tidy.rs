@@ -199,6 +199,64 @@ fn the_files_of_the_command_line_import_each_other_in_no_circle() {
     assert_eq!(circle("src/cli", &round), ["a", "b"]);
 }
 
+/// The path by which other modules name `source`, without `crate::`.
+fn module_of(source: &Source) -> String {
+    let path = source.name.trim_start_matches("src/").trim_start_matches("engine/");
+    path.trim_end_matches(".rs").trim_end_matches("/mod").replace('/', "::")
+}
+
+/// The paths that follow `crate::` in `code`; `a::{b, c::D}` is `a::b` and `a::c::D`.
+fn paths_in(code: &str) -> Vec<String> {
+    let path = |text: &str| text.chars().take_while(|c| is_word(*c) || *c == ':').collect::<String>();
+    let mut paths = Vec::new();
+    for rest in code.split("crate::").skip(1) {
+        let start = path(rest);
+        let list = rest[start.len()..].strip_prefix('{').and_then(|list| list.split('}').next());
+        paths.extend(list.unwrap_or_default().split(',').map(|name| start.clone() + &path(name.trim())));
+    }
+    paths
+}
+
+/// The modules that import themselves by way of others, tests aside. A module and those inside it are one
+/// unit, so imports between them do not count.
+fn modules_in_circles(sources: &[Source]) -> Vec<String> {
+    let shipped = |source: &Source| source.shipped().map(|(_, line)| line).collect::<Vec<_>>().join("\n");
+    let code: BTreeMap<String, String> = sources.iter().map(|one| (module_of(one), shipped(one))).collect();
+    let is_in = |inner: &str, outer: &str| format!("{inner}::").starts_with(&format!("{outer}::"));
+    let mut imports: BTreeMap<&str, BTreeSet<&str>> = BTreeMap::new();
+    for (module, text) in &code {
+        for path in paths_in(text) {
+            let mut outward = std::iter::successors(Some(&*path), |path| Some(path.rsplit_once("::")?.0));
+            let found = outward.find_map(|path| code.get_key_value(path)).map(|(name, _)| name.as_str());
+            let other = found.filter(|other| !is_in(module, other) && !is_in(other, module));
+            imports.entry(module).or_default().extend(other);
+        }
+    }
+    let reaches_itself = |module: &&str| {
+        let (mut reached, mut open) = (BTreeSet::new(), vec![*module]);
+        while let Some(next) = open.pop() {
+            open.extend(imports.get(next).into_iter().flatten().filter(|other| reached.insert(**other)));
+        }
+        reached.contains(module)
+    };
+    imports.keys().copied().filter(reaches_itself).map(str::to_owned).collect()
+}
+
+#[test]
+fn no_modules_import_each_other_in_a_circle() {
+    let advice = "move what they share into a file that imports none of them, or pass it in";
+    assert_eq!(modules_in_circles(&sources("src")), [""; 0], "{advice}");
+    let source = |name: &str, text: &str| Source::new(name.into(), text.into());
+    let sources = [
+        source("src/engine/x/mod.rs", "use crate::x::d::D;"),
+        source("src/engine/x/a.rs", "use crate::x::{\n    X,\n    b,\n};"),
+        source("src/engine/x/b.rs", "fn b() { crate::x::c::C::new(); }"),
+        source("src/engine/x/c.rs", "use crate::x::a::{self, A};\nuse crate::x::d::D;"),
+        source("src/engine/x/d.rs", "use crate::x::X;\n#[cfg(test)]\nmod tests {\n    use crate::x::a;\n}"),
+    ];
+    assert_eq!(modules_in_circles(&sources), ["x::a", "x::b", "x::c"]);
+}
+
 #[test]
 fn every_file_says_what_it_is_for_and_is_not_too_long() {
     let mut complaints = Vec::new();

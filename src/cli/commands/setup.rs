@@ -6,11 +6,13 @@
 
 mod answers;
 mod bucket;
+mod call;
 mod compare;
 mod key;
 mod kit;
 mod replacement;
 mod steps;
+mod work;
 
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -25,7 +27,8 @@ use crate::cli::commands::bootstrap::destination;
 use crate::cli::commands::kit::KeyArgs;
 use crate::cli::commands::schedule;
 use crate::cli::commands::setup::answers::{Answers, NEVER, refuse_changes, source_beside};
-use crate::cli::commands::setup::steps::{Step, Work, missing};
+use crate::cli::commands::setup::steps::missing;
+use crate::cli::commands::setup::work::{Step, Work};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::global::GlobalArgs;

@@ -2,10 +2,11 @@
 
 use crate::backup::catalogue::{Catalogue, EntryRecord, Leniency, StatKey};
 use crate::backup::error::BackupError;
-use crate::backup::list::{Next, Scanned, join};
+use crate::backup::list::join;
 use crate::backup::notes::Notes;
 use crate::backup::report::{DryRunEntry, DryRunReport};
 use crate::backup::roots::RootNode;
+use crate::backup::scanned::{Next, Scanned};
 use crate::backup::walk::Walk;
 use crate::base::monitor::Interrupt;
 use crate::filter::Reason;

@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use crate::backup::list::{Scanned, unreadable_attribute};
+use crate::backup::list::unreadable_attribute;
 use crate::backup::read::FileRead;
+use crate::backup::scanned::Scanned;
 use crate::repo::tree::Entry;
 use crate::sys::dir::{DirHandle, Listed};
 use crate::sys::error::SysResult;

@@ -7,7 +7,7 @@ use crate::base::ids::PackName;
 use crate::chunker::ChunkerError;
 use crate::compress::CompressError;
 use crate::crypto::error::CryptoError;
-use crate::index::cache::IndexError;
+use crate::index::error::IndexError;
 use crate::repo::open::OpenError;
 use crate::repo::session::SessionError;
 use crate::repo::snapshot::SnapshotError;

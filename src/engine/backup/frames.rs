@@ -3,10 +3,11 @@
 use std::sync::Arc;
 
 use crate::backup::catalogue::{DirRecord, EntryRecord, StatKey};
-use crate::backup::list::Scanned;
+use crate::backup::pieces::Slot;
 use crate::backup::read::FileRead;
+use crate::backup::scanned::Scanned;
 use crate::backup::trees::EntrySlot;
-use crate::backup::worker::{FileJob, Slot};
+use crate::backup::worker::FileJob;
 use crate::base::time::Timestamp;
 use crate::repo::tree::{Entry, LeftOut};
 use crate::sys::stat::Stat;

@@ -1,20 +1,20 @@
-//! One directory as listed by the walk: the entries to back up, the excluded ones, and the unreadable ones.
+//! Lists one directory for the walk: the entries to back up, the excluded ones, and the unreadable ones.
 //!
 //! A source that the user named is backed up whatever the rules of another source say. If it lies below an
 //! excluded directory, the directories and links that lead to it are included, and nothing else in them.
 
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 
 use crate::backup::folder::{Folder, reopen};
 use crate::backup::roots::RootNode;
-use crate::backup::walk::{DirKind, Request, Ticket, Walk};
+use crate::backup::scanned::{DirKind, Found, Named, Next, Request, Scanned, Ticket};
+use crate::backup::walk::Walk;
 use crate::base::limits;
-use crate::base::time::{Clock as _, Timestamp};
+use crate::base::time::Clock as _;
 use crate::filter::{DirFilter, Reason};
 use crate::repo::attachment::DIRECTORY;
-use crate::repo::tree::LeftOut;
 use crate::sys::clock::SystemClock;
 use crate::sys::dir::{DirHandle, Listed, Listing, StatFailure, scan};
 use crate::sys::error::{SysError, SysResult};
@@ -23,64 +23,6 @@ use crate::sys::mounts::Mounts;
 use crate::sys::path::Place;
 use crate::sys::patience::patiently;
 use crate::sys::stat::{FileKind, Stat};
-
-/// The entries of a directory that are sources or lead to sources.
-type Named = BTreeMap<Vec<u8>, RootNode>;
-
-#[derive(Debug)]
-pub struct Scanned {
-    pub dir: Arc<Folder>,
-    /// The directory's own metadata, read before it was listed.
-    pub stat: Stat,
-    /// When `stat` was read. Uses the real clock, because it is compared with file system timestamps.
-    pub seen: Timestamp,
-    /// The rules applied to the directory; `None` if it only leads to sources.
-    pub filter: Option<Arc<DirFilter>>,
-    pub xattrs: Vec<(Vec<u8>, Vec<u8>)>,
-    pub flags: u32,
-    /// Entries to back up, sorted by name.
-    pub entries: VecDeque<Found>,
-    /// Entries that a rule leaves out, with the reason.
-    pub excluded: Vec<(Vec<u8>, Reason)>,
-    /// Entries that exist but cannot be backed up, with the reason.
-    pub faults: Vec<(Vec<u8>, String)>,
-    /// Entries that vanished while the directory was read, with inode numbers.
-    pub vanished: Vec<(Vec<u8>, u64)>,
-    /// Sources that cannot be reached.
-    pub lost: Vec<(Vec<u8>, SysError)>,
-    /// The reason, if all the contents are excluded.
-    pub contents: Option<Reason>,
-    /// The reason, if the directory's own metadata is incomplete.
-    pub own_fault: Option<String>,
-    /// Warnings about ignore files and marker files.
-    pub warnings: Vec<String>,
-    /// True if the directory only leads to sources, and nothing else in it is wanted.
-    pub is_between: bool,
-    /// Why entries may be missing here, such as an unmounted disk.
-    pub doubt: Option<String>,
-}
-
-/// An entry to back up.
-#[derive(Debug)]
-pub struct Found {
-    pub listed: Listed,
-    pub next: Next,
-    /// True if the user named this entry as a source.
-    pub is_source: bool,
-}
-
-/// How an entry is backed up.
-#[derive(Debug)]
-pub enum Next {
-    /// Not a directory.
-    Take,
-    /// A directory, to be listed through this ticket.
-    Enter(Arc<Ticket>),
-    /// A directory stored without its contents, for the given reason.
-    Keep(Reason),
-    /// A directory that cannot be opened.
-    Closed(SysError),
-}
 
 /// Names and values of extended attributes.
 type Xattrs = Vec<(Vec<u8>, Vec<u8>)>;
@@ -119,33 +61,6 @@ impl Scanned {
             is_between: false,
             doubt: None,
         })
-    }
-
-    /// Everything in the directory that will not be in the snapshot.
-    pub fn left_out(&self) -> LeftOut {
-        let unread = self.faults.iter().map(|(name, _)| name.clone()).collect();
-        if self.is_between || self.doubt.is_some() || self.contents.is_some() || self.is_emptied() {
-            return LeftOut { unread, ..LeftOut::everything() };
-        }
-        let is_taken = |name: &[u8]| {
-            self.entries.binary_search_by(|found| found.listed.name.as_slice().cmp(name)).is_ok()
-        };
-        let excluded = self.excluded.iter().map(|(name, _)| name).filter(|name| !is_taken(name));
-        LeftOut { names: excluded.cloned().collect(), unread, ..LeftOut::default() }
-    }
-
-    /// True if the directory is completely empty, without even excluded entries.
-    pub fn is_bare(&self) -> bool {
-        self.entries.is_empty()
-            && self.excluded.is_empty()
-            && self.faults.is_empty()
-            && self.vanished.is_empty()
-            && self.contents.is_none()
-    }
-
-    /// True if a pattern such as `dir/*` leaves out everything here.
-    fn is_emptied(&self) -> bool {
-        self.entries.is_empty() && self.excluded.iter().any(|(_, reason)| reason.is_about_all())
     }
 
     /// Records that none of the sources at and below `path` can be reached.

@@ -33,6 +33,7 @@ mod read;
 pub mod report;
 pub mod roots;
 pub mod run;
+mod scanned;
 pub mod storer;
 pub mod stream;
 pub mod trees;

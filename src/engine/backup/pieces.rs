@@ -6,11 +6,13 @@ use std::sync::{Arc, Mutex, PoisonError};
 use crate::backup::error::BackupError;
 use crate::backup::read::FileRead;
 use crate::backup::storer::BlockWriter;
-use crate::backup::worker::Slot;
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::chunker::Chunker;
 
 const PIECE_BYTES: usize = 1 << 20;
+
+/// The entry that a result belongs to: the directory's number, and the index of the entry in it.
+pub type Slot = (u64, usize);
 
 pub struct Piece {
     file: Arc<LargeFile>,

@@ -5,56 +5,22 @@
 //! itself if no thread has started on it. So there is always progress, the order never depends on timing,
 //! and memory and open handles are bounded.
 
-use std::collections::BTreeMap;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
-use crate::backup::folder::{Folder, OpenFolders};
-use crate::backup::list::{Next, Scanned};
+use crate::backup::folder::OpenFolders;
 use crate::backup::roots::RootNode;
-use crate::filter::{DirFilter, Filter};
+use crate::backup::scanned::{DirKind, Next, Scanned, Ticket};
+use crate::filter::Filter;
 use crate::sys::dir::DirHandle;
-use crate::sys::error::{SysError, SysResult};
+use crate::sys::error::SysResult;
 
 /// Maximum directories listed ahead; each holds an open handle.
 const DIRS_AHEAD_MAX: usize = 256;
 /// Maximum entries listed ahead; each takes a few hundred bytes.
 const ENTRIES_AHEAD_MAX: usize = 1 << 18;
-
-/// A directory that will be needed.
-pub struct Ticket {
-    state: Mutex<State>,
-    changed: Condvar,
-}
-
-impl std::fmt::Debug for Ticket {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("Ticket")
-    }
-}
-
-enum State {
-    Waiting(Box<Request>),
-    Running,
-    Ready(Box<SysResult<Scanned>>),
-    Taken,
-}
-
-/// The directory that a ticket stands for.
-pub(super) struct Request {
-    pub what: DirKind,
-    pub path: Vec<u8>,
-}
-
-/// Kinds of directory in the walk.
-pub(super) enum DirKind {
-    /// A directory inside a source; `named` holds any nested sources.
-    Inside { parent: Arc<Folder>, name: Vec<u8>, filter: Arc<DirFilter>, named: BTreeMap<Vec<u8>, RootNode> },
-    /// A source that is a directory, or a directory on the way to sources.
-    Root(RootNode),
-}
 
 /// The walk's state, shared by its threads.
 pub struct Walk<'a> {
@@ -195,59 +161,5 @@ impl<'a> Walk<'a> {
         stack.retain(|ticket| ticket.is_waiting());
         stack.extend(tickets);
         self.wake.notify_all();
-    }
-}
-
-fn taken_error() -> SysError {
-    SysError::new("list", &b""[..], std::io::Error::other("the directory was consumed already"))
-}
-
-impl Ticket {
-    pub(super) fn new(what: DirKind, path: Vec<u8>) -> Arc<Self> {
-        let request = Box::new(Request { what, path });
-        Arc::new(Self { state: Mutex::new(State::Waiting(request)), changed: Condvar::new() })
-    }
-
-    fn lock(&self) -> std::sync::MutexGuard<'_, State> {
-        // The state is replaced in one step, so a poisoned lock still holds a valid value.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn is_waiting(&self) -> bool {
-        matches!(*self.lock(), State::Waiting(_))
-    }
-
-    fn begin(&self) -> Option<Box<Request>> {
-        let mut state = self.lock();
-        match std::mem::replace(&mut *state, State::Running) {
-            State::Waiting(request) => Some(request),
-            other => {
-                *state = other;
-                None
-            }
-        }
-    }
-
-    fn finish(&self, result: SysResult<Scanned>) {
-        *self.lock() = State::Ready(Box::new(result));
-        self.changed.notify_all();
-    }
-
-    /// Marks the ticket as used.
-    fn close(&self) {
-        *self.lock() = State::Taken;
-        self.changed.notify_all();
-    }
-
-    fn wait(&self) -> SysResult<Scanned> {
-        let mut state = self.lock();
-        loop {
-            match std::mem::replace(&mut *state, State::Taken) {
-                State::Ready(result) => return *result,
-                State::Taken => return Err(taken_error()),
-                other => *state = other,
-            }
-            state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
-        }
     }
 }

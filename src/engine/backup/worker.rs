@@ -11,7 +11,7 @@ use crossbeam_channel::{Receiver, Sender};
 
 use crate::backup::error::BackupError;
 use crate::backup::folder::Folder;
-use crate::backup::pieces::{Piece, Pieces, store_piece};
+use crate::backup::pieces::{Piece, Pieces, Slot, store_piece};
 use crate::backup::read::{FileRead, read_file};
 use crate::backup::storer::{BlockWriter, Storer};
 use crate::backup::trees::{Encoded, TreeJob, encode_tree};
@@ -29,9 +29,6 @@ const READS_MAX: usize = 4;
 
 /// Maximum size of a large file that is retried once after a write in place. Covers systemd's journal files.
 const RETRIED_MAX_BYTES: u64 = 128 << 20;
-
-/// The entry that a result belongs to: the directory's number, and the index of the entry in it.
-pub type Slot = (u64, usize);
 
 #[derive(Debug)]
 pub struct FileJob {

@@ -32,6 +32,22 @@ fn digit(character: u8) -> Option<u8> {
     }
 }
 
+/// Decodes percent-encoded text.
+pub fn percent_decode(text: &str) -> Option<Vec<u8>> {
+    let mut decoded = Vec::with_capacity(text.len());
+    let mut bytes = text.bytes();
+    while let Some(byte) = bytes.next() {
+        decoded.push(match byte {
+            b'%' => {
+                let digits = [bytes.next()?, bytes.next()?].map(|digit| digit.to_ascii_lowercase());
+                decode::<1>(std::str::from_utf8(&digits).ok()?)?[0]
+            }
+            byte => byte,
+        });
+    }
+    Some(decoded)
+}
+
 #[cfg(test)]
 mod tests {
     #[test]

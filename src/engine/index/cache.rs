@@ -11,33 +11,19 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGua
 
 use crate::base::ids::{ChunkId, ChunkKind, PackName, SegmentName};
 use crate::base::monitor::{Listener, Local};
+use crate::index::error::{DamagedSegment, IndexError};
 use crate::index::fetch::Segments;
 use crate::index::places::Places;
 use crate::index::rows::{Location, PackRow};
 use crate::index::run::Run;
 use crate::index::run_writer::{Keep, Source, Unwritten, make_run, write_run};
-use crate::index::segment::{SegmentError, SegmentRows};
+use crate::index::segment::SegmentRows;
 use crate::index::state::{Found, State, cached_runs};
 use crate::index::trust::{Origin, Publisher, Trust};
-use crate::store::error::StoreError;
 use crate::sys::error::SysError;
 
 /// Maximum number of runs before some are merged.
 const RUNS_MAX: usize = 8;
-
-/// The index cannot be read. A single damaged segment is not an error: see [`Index::damaged`].
-#[derive(Debug, thiserror::Error)]
-pub enum IndexError {
-    #[error("the index cannot be read")]
-    Store(#[source] StoreError),
-}
-
-/// A segment that could not be used.
-#[derive(Debug)]
-pub struct DamagedSegment {
-    pub name: SegmentName,
-    pub error: SegmentError,
-}
 
 /// The index of a repository, for look-ups from any thread.
 #[derive(Debug)]

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use crate::base::ids::SegmentName;
 use crate::base::limits;
 use crate::crypto::x25519::Identity;
-use crate::index::cache::{DamagedSegment, IndexError};
+use crate::index::error::{DamagedSegment, IndexError};
 use crate::index::segment::{Segment, SegmentError, SegmentRows, decode_segment, segment_key, segment_name};
 use crate::index::trust::{Origin, Publisher};
 use crate::store::client::Client;

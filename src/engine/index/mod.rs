@@ -5,6 +5,7 @@
 //! filters. That takes about 11 bits of memory per chunk. Runs are only a cache: see `cache`.
 
 pub mod cache;
+pub mod error;
 pub mod fetch;
 pub mod places;
 pub mod rows;

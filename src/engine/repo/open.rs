@@ -12,7 +12,7 @@ use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::chunker::{Chunker, ChunkerError, ChunkerParams};
 use crate::crypto::identities::IdentitySet;
-use crate::index::cache::IndexError;
+use crate::index::error::IndexError;
 use crate::pack::reader::pack_name;
 use crate::repo::config::{Config, ConfigError, RepositoryId};
 use crate::repo::epoch::Epoch;

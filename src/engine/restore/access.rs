@@ -5,31 +5,14 @@
 //! immediately lose any permissions beyond the snapshot's. Immutable and append-only flags are set after all
 //! other work.
 
-use std::collections::{HashMap, HashSet};
+use std::collections::HashSet;
 use std::sync::PoisonError;
 
 use crate::repo::tree::EntryKind;
-use crate::restore::execute::Run;
-use crate::restore::items::{Action, Items, ROOT};
-use crate::sys::error::SysError;
+use crate::restore::items::{Action, ROOT};
+use crate::restore::run::Run;
 use crate::sys::meta::flags::FORBIDDING;
 use crate::sys::process;
-use crate::sys::target::{Target, TargetDir};
-
-/// Open handles, by item, for planned directories that are symbolic links at the target.
-pub type LinkedDirs = HashMap<u32, TargetDir>;
-
-/// Opens the directories that are reached through symbolic links; also returns the failures.
-pub fn open_ways(target: &Target, items: &Items) -> (LinkedDirs, Vec<(u32, SysError)>) {
-    let (mut ways, mut failed) = (LinkedDirs::new(), Vec::new());
-    for number in (0..items.len()).filter(|number| items.get(*number).by_link) {
-        match target.on_the_way(&items.names(number)) {
-            Ok(dir) => drop(ways.insert(number, dir)),
-            Err(error) => failed.push((number, error)),
-        }
-    }
-    (ways, failed)
-}
 
 impl Run<'_> {
     /// Makes directories writable if their contents will change.

@@ -3,7 +3,7 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::compress::Decompressor;
-use crate::restore::execute::Run;
+use crate::restore::run::Run;
 use crate::restore::schedule::{Job, Schedule};
 
 impl Run<'_> {

@@ -12,9 +12,9 @@ use crate::base::ids::ChunkId;
 use crate::base::recycle;
 use crate::compress::Decompressor;
 use crate::restore::dirs::Dirs;
-use crate::restore::execute::Run;
 use crate::restore::items::{Hole, Placement};
 use crate::restore::journal::path_hash;
+use crate::restore::run::{Run, Slot, WriteMode};
 use crate::restore::schedule::{Job, Schedule, Span};
 use crate::restore::source::SourceError;
 use crate::sys::error::{SysError, SysResult, show_path};
@@ -26,29 +26,6 @@ const ZERO_RUN_BYTES: usize = 64 << 10;
 const OPEN_FILES_MAX: usize = 192;
 /// Minimum file size for preallocation.
 const PREALLOCATE_MIN_BYTES: u64 = 4 << 20;
-
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum WriteMode {
-    /// Under its own name, if the file did not exist.
-    #[default]
-    New,
-    /// Under a temporary name, and renamed when complete.
-    Beside,
-    /// Into the existing file.
-    InPlace,
-}
-
-/// The state of a file that is written in several steps.
-#[derive(Debug, Default)]
-pub struct Slot {
-    pub way: WriteMode,
-    /// The open file, unless too many are open.
-    pub file: Option<Arc<File>>,
-    /// True once the file was created or written to.
-    pub begun: bool,
-}
-
-pub type Slots = Mutex<HashMap<u32, Arc<Mutex<Slot>>>>;
 
 /// The temporary name of an incomplete file.
 pub fn name_beside(path: &[u8]) -> Vec<u8> {

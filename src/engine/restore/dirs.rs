@@ -3,9 +3,10 @@
 //! A block holds neighbouring files, so the next file's directory is usually a recently used one. No symbolic
 //! links are followed here: `access` has already opened the directories behind links.
 
-use crate::restore::access::LinkedDirs;
+use std::collections::HashMap;
+
 use crate::restore::items::{Items, ROOT};
-use crate::sys::error::SysResult;
+use crate::sys::error::{SysError, SysResult};
 use crate::sys::target::{Target, TargetDir};
 
 /// Maximum directories that one worker keeps open.
@@ -80,4 +81,19 @@ impl<'a> Dirs<'a> {
         }
         self.open.push((dir, handle));
     }
+}
+
+/// Open handles, by item, for planned directories that are symbolic links at the target.
+pub type LinkedDirs = HashMap<u32, TargetDir>;
+
+/// Opens the directories that are reached through symbolic links; also returns the failures.
+pub fn open_ways(target: &Target, items: &Items) -> (LinkedDirs, Vec<(u32, SysError)>) {
+    let (mut ways, mut failed) = (LinkedDirs::new(), Vec::new());
+    for number in (0..items.len()).filter(|number| items.get(*number).by_link) {
+        match target.on_the_way(&items.names(number)) {
+            Ok(dir) => drop(ways.insert(number, dir)),
+            Err(error) => failed.push((number, error)),
+        }
+    }
+    (ways, failed)
 }

@@ -13,18 +13,11 @@ use crate::restore::error::RestoreError;
 use crate::restore::items::Action;
 use crate::restore::options::Overwrite;
 use crate::restore::verify::has_chunk;
-use crate::restore::walk::Walk;
+use crate::restore::walk::{Doubt, Walk};
 use crate::sys::dir::DirHandle;
 use crate::sys::error::show_path;
 use crate::sys::parallel;
 use crate::sys::stat::Stat;
-
-/// A file whose contents must be compared with the snapshot.
-pub(super) struct Doubt {
-    item: u32,
-    /// The file's parent directory.
-    dir: DirHandle,
-}
 
 impl Walk<'_> {
     /// True if a file that seems to match `entry` has been touched since the backup began. False if the

@@ -4,9 +4,21 @@ use crate::base::error_kind::ErrorKind;
 use crate::filter::FilterError;
 use crate::repo::lookup::Missing;
 use crate::restore::cold::ColdCounts;
-use crate::restore::in_use::InUse;
 use crate::restore::source::SourceError;
 use crate::sys::error::SysError;
+
+/// A database that a program is using.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct InUse {
+    /// The database's path below the target, starting with `/`; empty if the target is inside the database.
+    pub below: String,
+    /// The paths that must be left alone: `below` and its companion files.
+    pub paths: Vec<String>,
+    /// A human-readable description of the program, its process and the database.
+    pub what: String,
+    /// The action that the user must take before the file can be restored.
+    pub next: String,
+}
 
 #[derive(Debug, thiserror::Error)]
 pub enum RestoreError {

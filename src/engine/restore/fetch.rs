@@ -9,7 +9,7 @@ use crossbeam_channel::{Receiver, Sender, bounded};
 use crate::base::error_kind::chain;
 use crate::restore::content::Writer;
 use crate::restore::error::RestoreError;
-use crate::restore::execute::Run;
+use crate::restore::run::Run;
 use crate::restore::schedule::{Schedule, Span};
 use crate::restore::source::SourceError;
 use crate::sys::parallel;

@@ -3,8 +3,8 @@
 use std::borrow::Cow;
 
 use crate::repo::tree::EntryKind;
-use crate::restore::execute::Run;
 use crate::restore::items::{Action, Owner, ROOT};
+use crate::restore::run::Run;
 use crate::restore::times::{STEP_MAX_SECONDS, wrong_date};
 use crate::sys::meta::acl::mode_without_acl;
 use crate::sys::meta::flags::FORBIDDING;

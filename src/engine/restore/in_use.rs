@@ -11,6 +11,7 @@ use std::io::Read as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::restore::error::InUse;
 use crate::restore::old_logs;
 use crate::restore::plan::RestorePlan;
 use crate::sys::error::show_path;
@@ -29,19 +30,6 @@ const SQLITE: &[u8] = b"SQLite format 3\0";
 const REDIS: &[u8] = b"REDIS";
 /// Suffixes of a SQLite database's companion files.
 const BESIDE_SQLITE: [&str; 3] = ["-wal", "-shm", "-journal"];
-
-/// A database that a program is using.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InUse {
-    /// The database's path below the target, starting with `/`; empty if the target is inside the database.
-    pub below: String,
-    /// The paths that must be left alone: `below` and its companion files.
-    pub paths: Vec<String>,
-    /// A human-readable description of the program, its process and the database.
-    pub what: String,
-    /// The action that the user must take before the file can be restored.
-    pub next: String,
-}
 
 /// The databases in use in which `plan` would replace, delete or add files.
 pub fn databases(plan: &RestorePlan) -> Vec<InUse> {

@@ -2,48 +2,16 @@
 //! rejects some of their metadata. All are counted, and the first thousand are listed by name. Any such entry
 //! makes the restore partial.
 
-use std::collections::BTreeMap;
 use std::sync::PoisonError;
 
 use crate::repo::tree::{Entry, EntryKind, LeftOut};
-use crate::restore::execute::Run;
 use crate::restore::items::ROOT;
+use crate::restore::run::Run;
 use crate::restore::scope::lies_below;
 use crate::restore::selection::Verdict;
-use crate::restore::summary::Failure;
+use crate::restore::summary::{Incomplete, NAMED_MAX};
 use crate::restore::walk::{Frame, Walk};
 use crate::sys::error::{SysError, show_path};
-
-/// Maximum entries listed by name; the rest are only counted.
-const NAMED_MAX: usize = 1000;
-
-/// Incomplete entries: the total count, and the first thousand by name.
-#[derive(Clone, Debug, Default)]
-pub struct Incomplete {
-    pub named: Vec<Failure>,
-    pub count: u64,
-}
-
-impl Incomplete {
-    /// Adds the entry at `path`, which is relative to the target and empty for the target itself.
-    pub fn add(&mut self, path: &[u8], why: String) {
-        self.push(shown(path), why);
-    }
-
-    fn push(&mut self, path: String, why: String) {
-        self.count += 1;
-        if self.named.len() < NAMED_MAX {
-            self.named.push(Failure { path, why, damage: false });
-        }
-    }
-}
-
-/// Why each entry is incomplete; the reason is empty for entries beyond `NAMED_MAX`.
-pub type Reasons = BTreeMap<u32, String>;
-
-fn shown(path: &[u8]) -> String {
-    if path.is_empty() { "/".to_owned() } else { show_path(path) }
-}
 
 impl Walk<'_> {
     /// Records that `entry`, at the current path, was not backed up completely.

@@ -346,3 +346,29 @@ impl Items {
         }
     }
 }
+
+pub fn is_device(kind: EntryKind) -> bool {
+    matches!(kind, EntryKind::CharDev | EntryKind::BlockDev)
+}
+
+/// An entry at the target that the snapshot does not have.
+#[derive(Clone, Debug)]
+pub struct Deletion {
+    /// The nearest restored directory above the stray.
+    pub parent: u32,
+    /// The path components from `parent` down to the stray's own directory.
+    pub below: Vec<Vec<u8>>,
+    pub name: Vec<u8>,
+}
+
+impl Deletion {
+    /// The stray's path below the target.
+    pub fn path(&self, items: &Items) -> Vec<u8> {
+        let mut path = if self.parent == ROOT { Vec::new() } else { items.path(self.parent) };
+        for name in self.below.iter().chain([&self.name]) {
+            path.push(b'/');
+            path.extend_from_slice(name);
+        }
+        path
+    }
+}

@@ -13,17 +13,10 @@ use crate::repo::tree::{ChunkList, EntryKind};
 use crate::restore::items::{Action, ITEMS_MAX};
 use crate::restore::options::Selection;
 use crate::restore::source::SourceError;
-use crate::restore::walk::Walk;
+use crate::restore::walk::{Shared, Walk};
 use crate::sys::dir::DirHandle;
 use crate::sys::error::show_path;
 use crate::sys::stat::Stat;
-
-/// A planned file that has several names at the target, and had several in the snapshot.
-pub(super) struct Shared {
-    pub item: u32,
-    pub identity: FileIdentity,
-    pub stat: Stat,
-}
 
 impl Walk<'_> {
     /// Decides how files with several names are updated.

@@ -6,12 +6,11 @@ use crate::base::limits;
 use crate::repo::links::identity;
 use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::error::RestoreError;
-use crate::restore::items::{Action, Owner, Placement};
-use crate::restore::kin::Shared;
+use crate::restore::items::{Action, Owner, Placement, is_device};
 use crate::restore::options::{Distrust, Overwrite};
 use crate::restore::schedule::BlockRef;
 use crate::restore::source::{PackRef, SourceError};
-use crate::restore::walk::{Existing, Frame, Walk};
+use crate::restore::walk::{Existing, Frame, Shared, Walk};
 use crate::sys::dir::DirHandle;
 use crate::sys::error::show_path;
 use crate::sys::meta::acl::mode_without_acl;
@@ -285,10 +284,6 @@ impl Walk<'_> {
         self.found.items.place(Placement { id, block: number, offset, len, item, content_at })?;
         Ok(len)
     }
-}
-
-pub fn is_device(kind: EntryKind) -> bool {
-    matches!(kind, EntryKind::CharDev | EntryKind::BlockDev)
 }
 
 /// True if restoring `entry` exactly could grant privileges to the snapshot's author.

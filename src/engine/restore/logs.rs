@@ -8,11 +8,10 @@ use std::collections::HashMap;
 use crate::base::ids::ChunkId;
 use crate::repo::sqlite::{LOGS, is_log, main_of};
 use crate::repo::tree::{Entry, EntryKind};
-use crate::restore::execute::Run;
 use crate::restore::items::{Action, ROOT};
-use crate::restore::scope::Scope;
+use crate::restore::run::Run;
 use crate::restore::selection::Verdict;
-use crate::restore::walk::{Frame, Walk};
+use crate::restore::walk::{Frame, Scope, Walk};
 
 /// Why a log is not restored.
 const WHY: &str = "the database that it belongs to is not restored";

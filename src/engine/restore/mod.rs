@@ -40,6 +40,7 @@ mod remnants;
 mod report;
 pub mod repository;
 mod rules;
+mod run;
 mod schedule;
 mod scope;
 mod selection;
@@ -49,6 +50,7 @@ pub mod summary;
 mod times;
 mod verify;
 mod walk;
+pub mod warming;
 
 #[cfg(test)]
 mod tests;

@@ -12,7 +12,7 @@ use std::path::Path;
 
 use crate::repo::sqlite::{LOG_HEADER_BYTES, is_log, main_of};
 use crate::repo::tree::EntryKind;
-use crate::restore::in_use::InUse;
+use crate::restore::error::InUse;
 use crate::restore::items::Action;
 use crate::restore::plan::RestorePlan;
 use crate::sys::error::show_path;

@@ -9,8 +9,8 @@ use std::time::Instant;
 
 use crate::base::error_kind::chain;
 use crate::repo::tree::EntryKind;
-use crate::restore::execute::Run;
 use crate::restore::items::Action;
+use crate::restore::run::Run;
 use crate::restore::summary::{Failure, RestoreSummary, SCHEMA};
 use crate::sys::error::{SysResult, show_path};
 use crate::sys::mounts::{Mount, Mounts};

@@ -5,16 +5,15 @@ use std::path::PathBuf;
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::repo::tree::{Entry, EntryKind};
-use crate::restore::cold::{self, ColdPack};
+use crate::restore::cold::{self, ColdCounts, ColdPack};
 use crate::restore::error::RestoreError;
-use crate::restore::incomplete::Incomplete;
-use crate::restore::items::{Action, Item, Items};
+use crate::restore::items::{Action, Deletion, Item, Items};
 use crate::restore::journal::{self, Past};
 use crate::restore::options::RestoreOptions;
 use crate::restore::owners::Resolver;
 use crate::restore::schedule::{BlockRef, Schedule};
 use crate::restore::source::{Origin, PackRef, Source};
-use crate::restore::strays::Deletion;
+use crate::restore::summary::Incomplete;
 use crate::restore::walk::{Found, Walk};
 use crate::sys::dir::DirHandle;
 
@@ -245,5 +244,24 @@ impl RestorePlan {
         let starts = spans.windows(2).filter(|pair| pair[0].pack != pair[1].pack).count();
         counts.packs = starts as u64 + u64::from(!spans.is_empty());
         counts
+    }
+
+    /// The packs that could not be read when the plan was made or last waited for.
+    pub fn cold(&self) -> &[ColdPack] {
+        &self.cold
+    }
+
+    /// Fails if any pack is still cold. Called before anything is written.
+    pub(in crate::restore) fn need_warm(&self) -> Result<(), RestoreError> {
+        if self.cold.is_empty() {
+            return Ok(());
+        }
+        Err(RestoreError::Cold { counts: ColdCounts::of(&self.cold) })
+    }
+
+    /// The distinct packs that the plan reads.
+    pub(in crate::restore) fn packs_read(&self) -> Vec<PackRef> {
+        let spans = self.schedule.spans.chunk_by(|one, two| one.pack == two.pack);
+        spans.map(|spans| self.packs[spans[0].pack as usize]).collect()
     }
 }

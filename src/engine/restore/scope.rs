@@ -10,22 +10,9 @@ use crate::restore::cases;
 use crate::restore::error::RestoreError;
 use crate::restore::items::ROOT;
 use crate::restore::source::SourceError;
-use crate::restore::walk::{Existing, Frame, Walk};
+use crate::restore::walk::{Existing, Frame, Scope, Walk};
 use crate::sys::error::show_path;
 use crate::sys::path::check_name;
-
-/// The relation of a directory to the request, and to the backup's sources.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Scope {
-    /// True if the directory or one of its ancestors was requested.
-    pub asked: bool,
-    /// True if the directory was backed up in full: it is a source or lies below one.
-    pub sourced: bool,
-    /// True if the directory only leads to a requested entry.
-    pub is_way: bool,
-    /// True if the user named the directory, in this restore or in the backup.
-    pub is_named: bool,
-}
 
 impl Walk<'_> {
     /// Creates the first frame.

@@ -11,7 +11,7 @@ use crate::filter::{DirFilter, IGNORE_FILE};
 use crate::repo::sqlite::main_of;
 use crate::repo::tree::{Entry, LeftOut};
 use crate::restore::error::RestoreError;
-use crate::restore::items::ROOT;
+use crate::restore::items::Deletion;
 use crate::restore::scope::lies_below;
 use crate::restore::walk::{Frame, Walk};
 use crate::sys::dir::{DirHandle, Listed, scan};
@@ -20,16 +20,6 @@ use crate::sys::stat::{FileKind, Stat};
 
 /// Maximum depth searched for strays; anything deeper is kept.
 const DEPTH_MAX: usize = 512;
-
-/// An entry at the target that the snapshot does not have.
-#[derive(Clone, Debug)]
-pub struct Deletion {
-    /// The nearest restored directory above the stray.
-    pub parent: u32,
-    /// The path components from `parent` down to the stray's own directory.
-    pub below: Vec<Vec<u8>>,
-    pub name: Vec<u8>,
-}
 
 /// A directory that is searched for strays.
 struct Place<'a> {
@@ -210,16 +200,4 @@ impl Walk<'_> {
 /// True if `inner` is on a different mount or subvolume from its parent directory `outer`.
 pub(super) fn begins_another(inner: &Stat, outer: &Stat) -> bool {
     !inner.is_same_mount(outer) || inner.dev != outer.dev
-}
-
-impl Deletion {
-    /// The stray's path below the target.
-    pub fn path(&self, items: &crate::restore::items::Items) -> Vec<u8> {
-        let mut path = if self.parent == ROOT { Vec::new() } else { items.path(self.parent) };
-        for name in self.below.iter().chain([&self.name]) {
-            path.push(b'/');
-            path.extend_from_slice(name);
-        }
-        path
-    }
 }

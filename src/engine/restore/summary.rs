@@ -4,6 +4,7 @@ use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
+use crate::sys::error::show_path;
 
 /// The JSON schema's name.
 pub const SCHEMA: &str = "lifeboat.restore/1";
@@ -78,4 +79,32 @@ impl RestoreSummary {
             None
         }
     }
+}
+
+/// Maximum entries listed by name; the rest are only counted.
+pub(super) const NAMED_MAX: usize = 1000;
+
+/// Incomplete entries: the total count, and the first thousand by name.
+#[derive(Clone, Debug, Default)]
+pub struct Incomplete {
+    pub named: Vec<Failure>,
+    pub count: u64,
+}
+
+impl Incomplete {
+    /// Adds the entry at `path`, which is relative to the target and empty for the target itself.
+    pub fn add(&mut self, path: &[u8], why: String) {
+        self.push(shown(path), why);
+    }
+
+    pub(super) fn push(&mut self, path: String, why: String) {
+        self.count += 1;
+        if self.named.len() < NAMED_MAX {
+            self.named.push(Failure { path, why, damage: false });
+        }
+    }
+}
+
+fn shown(path: &[u8]) -> String {
+    if path.is_empty() { "/".to_owned() } else { show_path(path) }
 }

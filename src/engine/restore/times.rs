@@ -10,8 +10,8 @@ use std::collections::HashMap;
 use std::ops::RangeInclusive;
 
 use crate::base::time::Timestamp;
-use crate::restore::execute::Run;
 use crate::restore::items::{Action, ROOT};
+use crate::restore::run::Run;
 use crate::sys::error::show_path;
 use crate::text::format::rfc3339;
 

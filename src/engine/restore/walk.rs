@@ -12,20 +12,15 @@ use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::filter::{DirFilter, Filter};
 use crate::repo::links::FileIdentity;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
-use crate::restore::doubts::Doubt;
 use crate::restore::error::RestoreError;
-use crate::restore::incomplete::Incomplete;
-use crate::restore::items::{Action, Items, ROOT};
+use crate::restore::items::{Action, Deletion, Items, ROOT, is_device};
 use crate::restore::journal::Past;
-use crate::restore::kin::Shared;
-use crate::restore::leaf::is_device;
 use crate::restore::options::{RestoreOptions, Sample};
 use crate::restore::owners::Resolver;
 use crate::restore::schedule::BlockRef;
-use crate::restore::scope::Scope;
 use crate::restore::selection::{Patterns, Verdict};
 use crate::restore::source::{Origin, PackRef, Source};
-use crate::restore::strays::Deletion;
+use crate::restore::summary::Incomplete;
 use crate::sys::dir::DirHandle;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::path::Place;
@@ -78,6 +73,33 @@ pub(super) enum Existing {
     Far(DirHandle, Place),
     /// A directory that we own but cannot read. The restore will make it accessible.
     Closed,
+}
+
+/// A file whose contents must be compared with the snapshot.
+pub(super) struct Doubt {
+    pub item: u32,
+    /// The file's parent directory.
+    pub dir: DirHandle,
+}
+
+/// A planned file that has several names at the target, and had several in the snapshot.
+pub(super) struct Shared {
+    pub item: u32,
+    pub identity: FileIdentity,
+    pub stat: Stat,
+}
+
+/// The relation of a directory to the request, and to the backup's sources.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Scope {
+    /// True if the directory or one of its ancestors was requested.
+    pub asked: bool,
+    /// True if the directory was backed up in full: it is a source or lies below one.
+    pub sourced: bool,
+    /// True if the directory only leads to a requested entry.
+    pub is_way: bool,
+    /// True if the user named the directory, in this restore or in the backup.
+    pub is_named: bool,
 }
 
 /// A directory that is being walked.

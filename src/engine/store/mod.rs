@@ -49,9 +49,10 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::past::PastStore;
 use crate::store::place::Place;
+use crate::store::remote::wrap;
 use crate::store::replicas::ReplicatedStore;
 use crate::store::s3::S3Store;
-use crate::store::tuning::{Tuning, wrap};
+use crate::store::tuning::Tuning;
 use crate::store::vault::Vault;
 
 /// S3 accepts 1,000 keys, but some servers delete them one by one before they answer.
@@ -236,7 +237,7 @@ pub fn check_url(url: &str) -> Result<Option<PathBuf>, StoreError> {
 /// The store that `url` names: a path, a `file://` URL, or `s3://`. `create` creates a missing directory or
 /// bucket. Only this function knows all backends.
 ///
-/// A network backend is wrapped by [`tuning::wrap`]. A directory's errors are not worth retrying, so it keeps
+/// A network backend is wrapped by [`remote::wrap`]. A directory's errors are not worth retrying, so it keeps
 /// its blocking interface and is wrapped only if there is a bandwidth limit.
 pub fn open(url: &str, create: bool, tuning: &Tuning) -> Result<Arc<dyn Store>, StoreError> {
     match place::parse(url)? {

@@ -4,7 +4,7 @@ use std::ffi::OsString;
 use std::os::unix::ffi::OsStringExt as _;
 use std::path::PathBuf;
 
-use crate::base::hex;
+use crate::base::hex::percent_decode;
 use crate::store::error::StoreError;
 use crate::store::foreign;
 use crate::store::s3::options::S3Options;
@@ -35,20 +35,4 @@ fn file_url_path(rest: &str) -> Option<PathBuf> {
     }
     let path = percent_decode(encoded)?;
     (!path.contains(&0)).then(|| OsString::from_vec(path).into())
-}
-
-/// Decodes percent-encoded text.
-pub fn percent_decode(text: &str) -> Option<Vec<u8>> {
-    let mut decoded = Vec::with_capacity(text.len());
-    let mut bytes = text.bytes();
-    while let Some(byte) = bytes.next() {
-        decoded.push(match byte {
-            b'%' => {
-                let digits = [bytes.next()?, bytes.next()?].map(|digit| digit.to_ascii_lowercase());
-                hex::decode::<1>(std::str::from_utf8(&digits).ok()?)?[0]
-            }
-            byte => byte,
-        });
-    }
-    Some(decoded)
 }

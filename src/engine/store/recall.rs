@@ -6,7 +6,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use bytes::Bytes;
 
-use crate::store::client::Client;
 use crate::store::key::Key;
 
 /// Maximum total size of the cache.
@@ -21,24 +20,14 @@ struct Known {
     bytes: usize,
 }
 
-impl Client {
-    /// A client whose `get_verified` caches small objects.
-    pub fn remembering(&self) -> Client {
-        let mut client = self.clone();
-        client.recall.get_or_insert_default();
-        client
+impl Recall {
+    pub fn get(&self, key: &Key) -> Option<Bytes> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).objects.get(key).cloned()
     }
 
-    /// The object `key`, if it is cached.
-    pub fn recall(&self, key: &Key) -> Option<Bytes> {
-        let Recall(known) = self.recall.as_ref()?;
-        known.lock().unwrap_or_else(PoisonError::into_inner).objects.get(key).cloned()
-    }
-
-    /// Caches a verified `body`, if this client has a cache with enough room.
-    pub fn remember(&self, key: &Key, body: &Bytes) {
-        let Some(Recall(known)) = self.recall.as_ref().filter(|_| !self.is_undecided(key)) else { return };
-        let mut known = known.lock().unwrap_or_else(PoisonError::into_inner);
+    /// Caches a verified `body`, if there is enough room.
+    pub fn insert(&self, key: &Key, body: &Bytes) {
+        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if known.bytes + body.len() <= MAX_BYTES {
             known.bytes += body.len();
             known.objects.insert(key.clone(), body.clone());

@@ -17,6 +17,27 @@ pub const REFETCHES_MAX: u32 = 3;
 /// Maximum rereads of an unverifiable object to get two consecutive reads that agree.
 const SETTLING_MAX: u32 = 8;
 
+impl Client {
+    /// A client whose [`get_verified`] caches small objects.
+    pub fn remembering(&self) -> Client {
+        let mut client = self.clone();
+        client.recall.get_or_insert_default();
+        client
+    }
+
+    /// The object `key`, if it is cached.
+    pub fn recall(&self, key: &Key) -> Option<Bytes> {
+        self.recall.as_ref()?.get(key)
+    }
+
+    /// Caches a verified `body`, if this client has a cache.
+    pub fn remember(&self, key: &Key, body: &Bytes) {
+        if let Some(recall) = self.recall.as_ref().filter(|_| !self.is_undecided(key)) {
+            recall.insert(key, body);
+        }
+    }
+}
+
 /// Runs `read`, retrying errors that `is_damage` classifies as failed verification.
 pub fn with_refetch<T, E>(
     is_damage: impl Fn(&E) -> bool,

@@ -16,11 +16,12 @@
 
 mod vault;
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
@@ -29,7 +30,7 @@ use crate::base::error_kind::chain;
 use crate::store::action::Action;
 use crate::store::archive::Archive;
 use crate::store::bandwidth::Bandwidth;
-use crate::store::clock::{Clock, within};
+use crate::store::clock::{Clock, RealClock, within};
 use crate::store::connections::Connections;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -459,6 +460,22 @@ impl Store for RemoteStore {
         let (task, deleting) = (self.task(Action::Delete, "objects", 0), self.inner.delete_batch(keys)?);
         Some(Box::pin(async move { self.attempt(&task, &self.tries(), deleting, nothing).await }))
     }
+}
+
+pub fn wrap(backend: Arc<dyn Store>, tuning: &Tuning) -> Arc<dyn Store> {
+    let random = Random::seeded(RandomState::new().hash_one(0u8));
+    Arc::new(RemoteStore::new(backend, tuning.clone(), Arc::new(RealClock(Instant::now())), random))
+}
+
+/// Like [`wrap`], with another clock and seed.
+#[cfg(test)]
+pub fn wrap_with(
+    backend: Arc<dyn Store>,
+    tuning: &Tuning,
+    clock: Arc<dyn Clock>,
+    random: Random,
+) -> Arc<dyn Store> {
+    Arc::new(RemoteStore::new(backend, tuning.clone(), clock, random))
 }
 
 #[cfg(test)]

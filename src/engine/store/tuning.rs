@@ -1,16 +1,11 @@
-//! How a store is accessed: bandwidth limits, time limits and retries, and the wrapper that enforces them.
+//! How a store is accessed: bandwidth limits, time limits and retries. `remote` enforces them.
 
 use std::fmt;
-use std::hash::{BuildHasher as _, RandomState};
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use crate::store::Store;
-use crate::store::clock::RealClock;
 use crate::store::counters::Counters;
-use crate::store::random::Random;
-use crate::store::remote::RemoteStore;
 use crate::store::s3::options::S3Options;
 
 #[derive(Clone, Debug)]
@@ -74,20 +69,4 @@ impl fmt::Debug for Notice {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("Notice")
     }
-}
-
-pub fn wrap(backend: Arc<dyn Store>, tuning: &Tuning) -> Arc<dyn Store> {
-    let random = Random::seeded(RandomState::new().hash_one(0u8));
-    Arc::new(RemoteStore::new(backend, tuning.clone(), Arc::new(RealClock(Instant::now())), random))
-}
-
-/// Like [`wrap`], with another clock and seed.
-#[cfg(test)]
-pub fn wrap_with(
-    backend: Arc<dyn Store>,
-    tuning: &Tuning,
-    clock: Arc<dyn crate::store::clock::Clock>,
-    random: Random,
-) -> Arc<dyn Store> {
-    Arc::new(RemoteStore::new(backend, tuning.clone(), clock, random))
 }

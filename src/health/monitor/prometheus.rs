@@ -6,8 +6,7 @@
 use std::fmt::Write as _;
 
 use crate::base::time::Timestamp;
-use crate::health::picture::{Health, JobHealth, RepositoryHealth};
-use crate::health::problems::SCHEDULE;
+use crate::health::picture::{Health, JobHealth, RepositoryHealth, SCHEDULE};
 
 pub const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 /// Alert rules for these metrics.

@@ -1,18 +1,17 @@
 //! Executes one step.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
 use crate::base::error_kind::chain;
 use crate::plan::apply::commands::{self, Runner};
-use crate::plan::apply::log::{self, BegunDisk, Completion, Line};
+use crate::plan::apply::log::{BegunDisk, Completion, Line};
 use crate::plan::apply::sandbox::Confinement;
-use crate::plan::apply::{Context, disks, keep, probes, sandbox};
+use crate::plan::apply::shared::{Shared, lock};
+use crate::plan::apply::{disks, keep, probes, sandbox};
 use crate::plan::artefact::{Files, Step, Work};
 use crate::plan::build::forecast::{load_of, place_of};
-use crate::plan::error::PlanError;
 use crate::plan::error::StepError;
 use crate::plan::file::model::TargetKind;
 use crate::plan::files;
@@ -24,37 +23,14 @@ use crate::restore::plan::plan as plan_restore;
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::restore::summary::RestoreSummary;
 use crate::sys::disk;
-use crate::sys::journal::Journal;
 use crate::sys::mounts;
 use crate::sys::process::boot_id;
 use crate::sys::target::{Target, TargetDir};
-use crate::system::action::{
-    Action, Bindings, Check, CommandLine, Operation, Place, Stage, TargetDisk, Unbound,
-};
+use crate::system::action::{Action, Check, CommandLine, Operation, Place, Stage, TargetDisk};
 use crate::text::format::counted;
 
 /// Maximum failed files listed by name.
 const TOLD: usize = 5;
-
-/// State and services that all steps of a run share.
-pub struct Shared<'a> {
-    pub context: &'a Context<'a>,
-    pub run: String,
-    /// The namespaces that isolate a sandbox's commands, created when the first command runs.
-    pub confinement: Mutex<Option<Arc<Confinement>>>,
-    /// The current device nodes of target disks.
-    pub bindings: Mutex<Bindings>,
-    /// Devices and mounts to be released at the end.
-    pub attached: Mutex<Vec<String>>,
-    /// The target disks that any session of this run has started to overwrite, keyed by name.
-    pub begun_disks: Mutex<BTreeMap<String, BegunDisk>>,
-    /// The steps of this session that could not restore every entry exactly.
-    pub incomplete: Mutex<BTreeSet<String>>,
-    /// The steps that `--repeat` selects.
-    pub repeat: BTreeSet<String>,
-    /// The durable journal of intents and outcomes.
-    pub journal: Arc<Mutex<Journal>>,
-}
 
 /// How a step was completed and how much work it took.
 pub struct Acted {
@@ -156,10 +132,6 @@ impl Shared<'_> {
         Ok(command.is_accepted(&finished) && text.is_none_or(|text| finished.text().trim() == text.trim()))
     }
 
-    pub fn note(&self, line: &Line) -> Result<(), PlanError> {
-        log::note(&self.journal, self.context.clock, line)
-    }
-
     /// A runner for the commands of `step` or of the cleanup, inside the sandbox if there is one.
     pub fn runner<'s>(&'s self, step: Option<&'s Step>) -> Result<Runner<'s>, StepError> {
         let makes_it = step.is_some_and(|step| step.component == sandbox::COMPONENT);
@@ -190,11 +162,6 @@ impl Shared<'_> {
             *confinement = Some(Arc::new(Confinement::start(&target.root)?));
         }
         Ok(confinement.clone())
-    }
-
-    /// Replaces the names of target disks in `command` with their device nodes.
-    pub fn bound(&self, command: &CommandLine) -> Result<CommandLine, Unbound> {
-        lock(&self.bindings).command(command)
     }
 
     /// Rechecks that every disk `action` destroys may be overwritten, and is still at the device node that
@@ -308,11 +275,6 @@ impl Shared<'_> {
             requests: counts.requests,
         })
     }
-}
-
-/// Locks `mutex`. The values stay valid even if a thread panicked.
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Refuses to repeat a step while programs from an interrupted run are still working on it.

@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use crate::base::time::Timestamp;
-use crate::plan::apply::keep::{listed, open_journal};
+use crate::plan::apply::keep::open_journal;
 use crate::plan::apply::log::{self, Past};
+use crate::plan::apply::record::listed;
 use crate::plan::apply::{directory, keep};
 use crate::plan::artefact::Plan;
 use crate::plan::error::PlanError;

@@ -14,7 +14,7 @@ use std::time::SystemTime;
 use serde::Deserialize;
 
 use crate::plan::apply::directory;
-use crate::plan::apply::record::{RunRecord, read_one};
+use crate::plan::apply::record::{RunRecord, listed, read_one, runs};
 use crate::plan::error::PlanError;
 use crate::sys::error::SysError;
 use crate::sys::file::read_bounded;
@@ -114,31 +114,6 @@ fn applied(state_dir: &Path) -> Result<BTreeSet<String>, PlanError> {
 pub fn plan_of(path: &Path) -> Option<&str> {
     let id = path.file_name()?.to_str()?.strip_suffix(".json")?;
     (id.len() == ID_LEN && id.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(id)
-}
-
-/// The records of runs, oldest first.
-pub fn runs(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
-    let is_run = |path: &PathBuf| {
-        let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        name.starts_with("run-") && name.ends_with(".json")
-    };
-    // Run ids start with a timestamp, so name order is chronological.
-    Ok(listed(state_dir)?.into_iter().filter(is_run).collect())
-}
-
-/// The sorted contents of the plans directory; empty if it does not exist.
-pub fn listed(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
-    let root = directory(state_dir);
-    let failed = |error| PlanError::Look(SysError::at("list", &root, error));
-    let entries = match fs::read_dir(&root) {
-        Ok(entries) => entries,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(failed(error)),
-    };
-    let paths: Result<Vec<PathBuf>, _> = entries.map(|entry| entry.map(|entry| entry.path())).collect();
-    let mut paths = paths.map_err(failed)?;
-    paths.sort();
-    Ok(paths)
 }
 
 fn gone(removed: io::Result<()>, path: &Path) -> Result<(), PlanError> {

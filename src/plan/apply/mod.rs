@@ -21,6 +21,7 @@ pub mod release;
 pub mod sandbox;
 pub mod schedule;
 pub mod session;
+mod shared;
 pub mod warmth;
 
 use std::path::{Path, PathBuf};
@@ -31,7 +32,7 @@ use crate::base::time::Clock;
 use crate::plan::artefact::{Plan, Step};
 use crate::plan::error::PlanError;
 use crate::repo::read::IndexedRepository;
-use crate::restore::cold::Warming;
+use crate::restore::warming::Warming;
 
 /// The user's options for applying a plan.
 #[derive(Clone, Debug, Default)]

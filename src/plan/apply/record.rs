@@ -1,16 +1,18 @@
 //! The record of a run: its steps, with actual and expected times.
 
 use std::path::{Path, PathBuf};
+use std::{fs, io};
 
 use serde::{Deserialize, Serialize};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
+use crate::plan::apply::directory;
 use crate::plan::apply::sandbox::Removal;
-use crate::plan::apply::{directory, keep};
 use crate::plan::error::PlanError;
 use crate::plan::forecast::{Estimate, Verdict};
 use crate::plan::predict::Observation;
+use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, read_bounded};
 
 pub const SCHEMA: &str = "lifeboat.plan-run/1";
@@ -123,7 +125,7 @@ impl RunRecord {
 
 /// The newest records of runs, oldest first. Unreadable ones are skipped: this is only for predictions.
 pub fn read_all(state_dir: &Path) -> Result<Vec<RunRecord>, PlanError> {
-    let mut paths = keep::runs(state_dir)?;
+    let mut paths = runs(state_dir)?;
     let newest = paths.split_off(paths.len().saturating_sub(LEARNT_FROM));
     Ok(newest.iter().filter_map(|path| read_one(path)).collect())
 }
@@ -152,4 +154,29 @@ pub fn done_once(state_dir: &Path, plan: &str, once: &str) -> Result<Option<RunR
 /// Step timings from past runs, oldest first.
 pub fn history(state_dir: &Path) -> Result<Vec<Observation>, PlanError> {
     Ok(read_all(state_dir)?.into_iter().flat_map(|record| record.observations).collect())
+}
+
+/// The records of runs, oldest first.
+pub fn runs(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
+    let is_run = |path: &PathBuf| {
+        let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+        name.starts_with("run-") && name.ends_with(".json")
+    };
+    // Run ids start with a timestamp, so name order is chronological.
+    Ok(listed(state_dir)?.into_iter().filter(is_run).collect())
+}
+
+/// The sorted contents of the plans directory; empty if it does not exist.
+pub fn listed(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
+    let root = directory(state_dir);
+    let failed = |error| PlanError::Look(SysError::at("list", &root, error));
+    let entries = match fs::read_dir(&root) {
+        Ok(entries) => entries,
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
+        Err(error) => return Err(failed(error)),
+    };
+    let paths: Result<Vec<PathBuf>, _> = entries.map(|entry| entry.map(|entry| entry.path())).collect();
+    let mut paths = paths.map_err(failed)?;
+    paths.sort();
+    Ok(paths)
 }

@@ -4,9 +4,9 @@ use std::path::PathBuf;
 use std::thread::sleep;
 use std::time::{Duration, Instant};
 
-use crate::plan::apply::act::{Shared, lock};
 use crate::plan::apply::commands::Runner;
 use crate::plan::apply::schedule::{Progress, is_volatile};
+use crate::plan::apply::shared::{Shared, lock};
 use crate::plan::artefact::Work;
 use crate::plan::error::StepError;
 use crate::sys::disk;

@@ -10,8 +10,9 @@ use std::thread::{self, Scope};
 use std::time::{Duration, Instant};
 
 use crate::plan::apply::Context;
-use crate::plan::apply::act::{Acted, Shared};
+use crate::plan::apply::act::Acted;
 use crate::plan::apply::log::{Completion, Known, Line};
+use crate::plan::apply::shared::Shared;
 use crate::plan::artefact::{Step, Work};
 use crate::plan::error::{PlanError, StepError};
 use crate::plan::file::model::OnFailure;

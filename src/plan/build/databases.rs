@@ -12,7 +12,7 @@ use crate::base::monitor::Event;
 use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::plan::artefact::Step;
-use crate::plan::build::steps::ComponentContext;
+use crate::plan::build::component::ComponentContext;
 use crate::plan::build::{Context, look};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{OnFailure, TargetKind};

@@ -11,7 +11,7 @@ use crate::browse::path::SnapPath;
 use crate::plan::apply::disks;
 use crate::plan::artefact::{Disk, DiskFound, Step, Target, Work};
 use crate::plan::build::Context;
-use crate::plan::build::steps::ComponentContext;
+use crate::plan::build::component::ComponentContext;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{Component, DiskFile, DiskName, PlanFile, TargetKind};
 use crate::plan::files::reading;
@@ -25,10 +25,9 @@ use crate::system::model::accounts::Accounts;
 use crate::system::model::boot::Firmware;
 use crate::system::model::containers::Engine;
 use crate::system::model::{DIRECTORY, FILE_NAME, SystemState};
-use crate::system::rebuild::bare_metal::{
-    self, BareMetal, Identity, InterfaceHere, Mapped, Options, Room, captured_disk,
-};
+use crate::system::rebuild::bare_metal::{self, captured_disk};
 use crate::system::rebuild::converge::{self, Converge};
+use crate::system::rebuild::request::{BareMetal, Identity, InterfaceHere, Mapped, Options, Room};
 
 /// The message for a snapshot without system state.
 const NO_STATE: &str = "the snapshot has no system state; back up with `lifeboat backup --system`";

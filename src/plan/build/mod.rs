@@ -1,5 +1,6 @@
 //! Builds a plan from a plan file, a repository, and the state of this machine. Changes nothing.
 
+mod component;
 pub mod databases;
 pub mod forecast;
 pub mod graph;
@@ -20,8 +21,8 @@ use crate::base::time::Timestamp;
 use crate::browse::choosing;
 use crate::plan::apply::sandbox;
 use crate::plan::artefact::{Content, Expectations, Image, Part, Pinned, Plan, Reads, Step, Target, Work};
+use crate::plan::build::component::ComponentContext;
 use crate::plan::build::machine::Machine;
-use crate::plan::build::steps::ComponentContext;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{Component, OnFailure, PlanFile, TargetKind, Words};
 use crate::plan::files;
@@ -30,7 +31,8 @@ use crate::plan::predict::Observation;
 use crate::repo::choose::name::{Filter, SnapshotName};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::{Snapshot, SnapshotError};
-use crate::restore::in_use::{self, InUse};
+use crate::restore::error::InUse;
+use crate::restore::in_use;
 use crate::restore::items::Action as RestoreAction;
 use crate::restore::options::{RestoreOptions, Selection, literal_pattern};
 use crate::restore::plan::plan as plan_restore;

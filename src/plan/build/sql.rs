@@ -1,6 +1,6 @@
 //! Turns a verification query into a database client command.
 
-use crate::plan::build::steps::ComponentContext;
+use crate::plan::build::component::ComponentContext;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{TargetKind, VerifyFile, Words};
 use crate::plan::files::below;

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use crate::base::ids::SnapshotId;
 use crate::plan::artefact::{Amount, Files, Step, Work};
+use crate::plan::build::component::ComponentContext;
 use crate::plan::build::{graph, sql};
 use crate::plan::error::PlanError;
-use crate::plan::file::model::{Component, OnFailure, PlanFile, TargetKind, VerifyFile, Words};
+use crate::plan::file::model::{OnFailure, TargetKind, VerifyFile, Words};
 use crate::plan::probe::{Compared, Probe, Verify};
 use crate::restore::options::literal_pattern;
 use crate::system::action::{Action, Check, CommandLine, Stage, Stdin};
@@ -17,17 +17,6 @@ const RETRIES: u32 = 3;
 const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// The snapshot directory for attachments, which are not part of the machine's file system.
 const ATTACHMENTS: &str = "/.lifeboat";
-
-/// Values that all steps of one component share.
-pub struct ComponentContext<'a> {
-    pub file: &'a PlanFile,
-    pub root: &'a str,
-    pub name: &'a str,
-    pub component: &'a Component,
-    pub snapshot: SnapshotId,
-    /// The steps that must finish before this component starts.
-    pub after: Vec<String>,
-}
 
 impl ComponentContext<'_> {
     pub fn step(&self, what: &str, title: String, work: Work, needs: Vec<String>) -> Step {
@@ -142,16 +131,6 @@ impl ComponentContext<'_> {
         Ok(made)
     }
 
-    /// Converts a command from the plan file into a runnable command line.
-    pub fn line(&self, words: &Words, inside: bool) -> CommandLine {
-        CommandLine {
-            argv: words.0.clone(),
-            chroot: (inside && self.root != "/").then(|| self.root.to_owned()),
-            limit_seconds: self.component.time_limit.map(|limit| limit.as_secs()),
-            ..CommandLine::default()
-        }
-    }
-
     fn probe(&self, verify: &VerifyFile, servers: &[Throwaway]) -> Result<Probe, PlanError> {
         let need = |value: &Option<String>, key: &str| {
             value.clone().ok_or_else(|| self.fault(format!("a verification lacks the key `{key}`")))
@@ -229,11 +208,6 @@ impl ComponentContext<'_> {
             }
         };
         Ok(Probe::Checksum { paths, exclude: component.exclude.clone() })
-    }
-
-    /// An error about this component.
-    pub fn fault(&self, why: impl Into<String>) -> PlanError {
-        PlanError::Component { component: self.name.to_owned(), why: why.into() }
     }
 }
 

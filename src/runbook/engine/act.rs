@@ -8,7 +8,6 @@ use crate::base::error_kind::chain;
 use crate::runbook::engine::describe::lifeboat_words;
 use crate::runbook::engine::program::{self, Prepared, hide, prepare, resolve};
 use crate::runbook::engine::scope::Scope;
-use crate::runbook::engine::step::Done;
 use crate::runbook::engine::{Engine, Flow};
 use crate::runbook::error::RunbookError;
 use crate::runbook::expr::Template;
@@ -17,6 +16,45 @@ use crate::runbook::record::StepEnd;
 use crate::runbook::services::Message;
 use crate::sys::command::{Cut, Finished};
 use crate::sys::http::{HttpClient, HttpOptions, HttpRequest};
+
+/// The result of an action.
+pub enum Done {
+    /// The action succeeded.
+    Well {
+        output: Value,
+        /// The exit status or HTTP status.
+        status: Option<i64>,
+        /// The person who decided the outcome.
+        by: Option<String>,
+    },
+    /// The action failed.
+    Badly {
+        error: String,
+        /// The exit status or HTTP status.
+        status: Option<i64>,
+        by: Option<String>,
+        /// Whether another attempt may succeed.
+        may_retry: bool,
+    },
+    /// The step has not ended, and the run should stop.
+    Not(Flow),
+}
+
+impl Done {
+    pub fn well(output: impl Into<Value>) -> Self {
+        Self::Well { output: output.into(), status: None, by: None }
+    }
+
+    /// A retryable failure.
+    pub fn badly(error: impl Into<String>) -> Self {
+        Self::Badly { error: error.into(), status: None, by: None, may_retry: true }
+    }
+
+    /// A permanent failure.
+    pub fn never(error: impl Into<String>) -> Self {
+        Self::Badly { error: error.into(), status: None, by: None, may_retry: false }
+    }
+}
 
 /// The default timeout for an HTTP request.
 const HTTP_LIMIT: Duration = Duration::from_secs(30);

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use crate::runbook::engine::act::Done;
 use crate::runbook::engine::program::{self, hide, prepare};
 use crate::runbook::engine::scope::Scope;
-use crate::runbook::engine::step::Done;
 use crate::runbook::engine::{Engine, Flow};
 use crate::runbook::expr::Template;
 use crate::runbook::model::{Condition, OutputForm, Program, Step};

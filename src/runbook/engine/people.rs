@@ -5,8 +5,8 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use crate::notify::event::Severity;
+use crate::runbook::engine::act::Done;
 use crate::runbook::engine::scope::Scope;
-use crate::runbook::engine::step::Done;
 use crate::runbook::engine::{Engine, Flow, INBOX_EVERY};
 use crate::runbook::error::RunbookError;
 use crate::runbook::expr::Template;

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::crypto::derive::random_bytes;
+use crate::runbook::engine::act::Done;
 use crate::runbook::engine::condition::Unmet;
 use crate::runbook::engine::describe::describe;
 use crate::runbook::engine::program::survivors;
@@ -17,45 +18,6 @@ use crate::runbook::state::{Progress, SKIPPED_IN_DRILL, StepState};
 
 /// How long to wait for a program that is still running after its run was interrupted.
 const SURVIVORS_LIMIT: Duration = Duration::from_secs(60);
-
-/// The result of an action.
-pub enum Done {
-    /// The action succeeded.
-    Well {
-        output: Value,
-        /// The exit status or HTTP status.
-        status: Option<i64>,
-        /// The person who decided the outcome.
-        by: Option<String>,
-    },
-    /// The action failed.
-    Badly {
-        error: String,
-        /// The exit status or HTTP status.
-        status: Option<i64>,
-        by: Option<String>,
-        /// Whether another attempt may succeed.
-        may_retry: bool,
-    },
-    /// The step has not ended, and the run should stop.
-    Not(Flow),
-}
-
-impl Done {
-    pub fn well(output: impl Into<Value>) -> Self {
-        Self::Well { output: output.into(), status: None, by: None }
-    }
-
-    /// A retryable failure.
-    pub fn badly(error: impl Into<String>) -> Self {
-        Self::Badly { error: error.into(), status: None, by: None, may_retry: true }
-    }
-
-    /// A permanent failure.
-    pub fn never(error: impl Into<String>) -> Self {
-        Self::Badly { error: error.into(), status: None, by: None, may_retry: false }
-    }
-}
 
 impl Engine<'_> {
     /// Runs or resumes a step, and returns how the run continues.

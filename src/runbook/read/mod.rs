@@ -12,15 +12,13 @@ use toml::de::DeValue;
 
 use crate::base::duration;
 use crate::notify::model::SecretSource;
-use crate::runbook::expr::Template;
+use crate::runbook::expr::{Template, is_name};
 use crate::runbook::model::{Input, InputKind, Named, Phase, Runbook};
 use crate::runbook::read::reader::{Table, entry_template};
 use crate::runbook::schema::FILE;
 use crate::schema::check::{Key, Value, listed, parse};
 use crate::schema::mistake::Mistake;
 use crate::schema::values::integer;
-
-pub use crate::runbook::read::reader::is_name;
 
 /// Maximum size of a runbook file, in bytes.
 pub const FILE_MAX_BYTES: u64 = 1 << 20;

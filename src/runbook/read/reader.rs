@@ -100,13 +100,6 @@ impl<'t, 'i> Table<'t, 'i> {
     }
 }
 
-/// Whether expressions can use the name without quoting.
-pub fn is_name(name: &str) -> bool {
-    name.len() <= 64
-        && name.starts_with(|first: char| first.is_ascii_lowercase())
-        && name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'_')
-}
-
 /// An entry's value as a template, if it is a string.
 pub fn entry_template(value: &Value<'_>) -> Option<Template> {
     match value.get_ref() {

@@ -6,12 +6,22 @@ use serde::{Deserialize, Serialize};
 
 use crate::repo::attachment::{Attachment, ContributeError, Sink};
 use crate::system::database::client::{fault, file};
-use crate::system::database::{mysql, postgres};
 
 pub const FILE: &str = "manifest.json";
 pub const SCHEMA: &str = "lifeboat.database/1";
 /// The manifest's role among the attachment's files.
 pub const ROLE: &str = "manifest";
+
+/// Counts the tables, excluding temporary tables and those owned by extensions.
+pub const POSTGRES_TABLES: &str = "SELECT count(*) FROM pg_class c \
+                          WHERE relkind IN ('r', 'p') AND relpersistence <> 't' \
+                      AND relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema') \
+                      AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
+
+/// Counts the tables in the current database, excluding the marker table created by a load.
+pub const MYSQL_TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE() \
+                      AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') \
+                      AND table_name <> 'lifeboat_loaded'";
 
 /// The origin of a dump, and the expected results of queries on a restored database.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -45,7 +55,7 @@ pub struct Database {
 impl Database {
     /// The total row count of all tables.
     pub fn rows(&self) -> u64 {
-        let is_of_rows = |query: &str| query != postgres::TABLES && query != mysql::TABLES;
+        let is_of_rows = |query: &str| query != POSTGRES_TABLES && query != MYSQL_TABLES;
         let counts = self.expect.iter().filter(|(query, _)| is_of_rows(query));
         counts.filter_map(|(_, count)| count.parse().ok()).fold(0, u64::saturating_add)
     }

@@ -22,7 +22,7 @@ use crate::repo::attachment::{Attachment, ContributeError, Sink};
 use crate::sys::command::Invocation;
 use crate::system::database::caveats;
 use crate::system::database::client::{Source, fault, file};
-use crate::system::database::manifest::{Database, Manifest};
+use crate::system::database::manifest::{Database, MYSQL_TABLES, Manifest};
 use crate::system::database::mysql::schema::Schema;
 pub use crate::system::database::mysql::split::quoted;
 use crate::system::database::mysql::split::{Contents, Split};
@@ -31,11 +31,6 @@ use crate::system::database::spec::{Engine, Server, file_name};
 /// Options common to all table and program dumps.
 const SETTINGS: [&str; 5] =
     ["--single-transaction", "--quick", "--hex-blob", "--skip-dump-date", "--default-character-set=utf8mb4"];
-
-/// Counts the tables in the current database, excluding the marker table created by a load.
-pub const TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE() \
-                      AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') \
-                      AND table_name <> 'lifeboat_loaded'";
 
 impl Source {
     fn is_mariadb(&self) -> bool {
@@ -182,7 +177,7 @@ impl Source {
                 (format!("SELECT COUNT(*) FROM {}{history}", quoted(table)), rows.to_string())
             };
             // Also compare the table count, so that a database without tables is still verified.
-            let tables = (TABLES.to_owned(), contents.rows.len().to_string());
+            let tables = (MYSQL_TABLES.to_owned(), contents.rows.len().to_string());
             let own = contents.rows.iter().filter(|(table, _)| !contents.indirect.contains(*table));
             let expect =
                 if self.spec.verify { own.map(count).chain([tables]).collect() } else { BTreeMap::new() };

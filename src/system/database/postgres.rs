@@ -27,7 +27,7 @@ use crate::sys::command::Invocation;
 use crate::sys::dialogue::Dialogue;
 use crate::system::database::caveats;
 use crate::system::database::client::{Source, fault, file};
-use crate::system::database::manifest::{Database, Manifest};
+use crate::system::database::manifest::{Database, Manifest, POSTGRES_TABLES};
 use crate::system::database::postgres::roles::Globals;
 use crate::system::database::spec::{Server, file_name};
 
@@ -49,11 +49,6 @@ const SELECTING: [&str; 12] = [
     "-N",
     "-s",
 ];
-/// Counts the tables, excluding temporary tables and those owned by extensions.
-pub const TABLES: &str = "SELECT count(*) FROM pg_class c \
-                          WHERE relkind IN ('r', 'p') AND relpersistence <> 't' \
-                      AND relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema') \
-                      AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
 const SUBSCRIPTIONS: &str = "SELECT format('%I in %I', subname, datname) FROM pg_subscription \
     JOIN pg_database d ON d.oid = subdbid WHERE subenabled AND datname = current_database() ORDER BY 1";
 const DISABLED: &str = "these subscriptions are restored disabled (`lifeboat man databases` says what to do)";
@@ -295,7 +290,7 @@ fn counts(session: &mut Session) -> Result<BTreeMap<String, String>, ContributeE
     let queries: Vec<String> =
         tables.iter().map(|table| format!("SELECT count(*) FROM ONLY {table}")).collect();
     // Also compare the table count, so that a database without tables is still verified.
-    let mut counts = BTreeMap::from([(TABLES.to_owned(), session.ask(TABLES)?)]);
+    let mut counts = BTreeMap::from([(POSTGRES_TABLES.to_owned(), session.ask(POSTGRES_TABLES)?)]);
     for group in queries.chunks(COUNTED_AT_ONCE) {
         // One column per table: the rows of a UNION ALL arrive in any order under a parallel plan.
         let answer = session.ask(&format!("SELECT ({})", group.join("), (")))?;

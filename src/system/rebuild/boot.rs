@@ -8,10 +8,10 @@ use crate::system::action::{Action, Check, CommandLine, Operation, Place, Stage,
 use crate::system::model::boot::{EfiEntry, Firmware, Loader};
 use crate::system::model::packages::PackageManager;
 use crate::system::model::storage::DeviceKind;
-use crate::system::rebuild::bare_metal::Rebuild;
+use crate::system::rebuild::actions::ours;
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::identity::step;
-use crate::system::rebuild::layers::ours;
+use crate::system::rebuild::request::Rebuild;
 use crate::system::rebuild::stack::Stack;
 
 /// Directories that are bind-mounted below the new root.

@@ -8,9 +8,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::system::action::{Action, Check, CommandLine, Stage};
 use crate::system::model::storage::Device;
 use crate::system::model::storage::content::{Content, FileSystem, SwapArea};
-use crate::system::rebuild::bare_metal::Rebuild;
+use crate::system::rebuild::actions::ours;
 use crate::system::rebuild::error::RebuildError;
-use crate::system::rebuild::layers::ours;
+use crate::system::rebuild::request::Rebuild;
 use crate::system::rebuild::stack::Stack;
 
 /// The ext2/3/4 features passed to `mkfs`. Any others are runtime state or implied by this list.

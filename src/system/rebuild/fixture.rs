@@ -7,7 +7,7 @@ use crate::system::model::storage::content::{
 };
 use crate::system::model::storage::mounts::FstabEntry;
 use crate::system::model::storage::{Device, DeviceKind, Disk, LogicalVolume, Opened, Partition, Raid};
-use crate::system::rebuild::bare_metal::Mapped;
+use crate::system::rebuild::request::Mapped;
 
 pub(super) const MIB: u64 = 1 << 20;
 pub(super) const LINUX: &str = "0FC63DAF-8483-4772-8E79-3D69D8477DE4";

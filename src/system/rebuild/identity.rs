@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::system::action::{Action, CommandLine, Operation, Stage};
 use crate::system::model::storage::content::Content;
-use crate::system::rebuild::bare_metal::{InterfaceHere, Rebuild};
 use crate::system::rebuild::error::RebuildError;
+use crate::system::rebuild::request::{InterfaceHere, Rebuild};
 use crate::system::rebuild::rewrite::Rewrite;
 use crate::system::rebuild::stack::Stack;
 

@@ -2,13 +2,14 @@
 //!
 //! Each layer is created once. Activation does not persist, so every run that needs a layer repeats it.
 
-use crate::system::action::{Action, Check, CommandLine, Stage, Stdin};
+use crate::system::action::{Action, Check, CommandLine, Stdin};
 use crate::system::model::DIRECTORY;
 use crate::system::model::storage::content::{Content, Luks};
 use crate::system::model::storage::{Device, DeviceKind, Opened, Raid};
-use crate::system::rebuild::bare_metal::Rebuild;
+use crate::system::rebuild::actions::{brought_up, made, ours};
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::lvm;
+use crate::system::rebuild::request::Rebuild;
 use crate::system::rebuild::stack::Stack;
 
 pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
@@ -58,35 +59,6 @@ const ASSEMBLED: &str = "{ told=$(mdadm --detail --export \"$0\") && uuid=$1 && 
 const OPENED: &str = "{ at=$(cryptsetup status \"$0\" | sed -n 's/^ *device: *//p'); \
                       test \"$(readlink -f \"$at\" || echo \"$at\")\" = \
                       \"$(readlink -f \"$1\" || echo \"$1\")\"; }";
-
-/// A persistent action in the `Disks` stage, which runs only once.
-pub(super) fn made(
-    stack: &Stack<'_>,
-    device: &Device,
-    id: String,
-    title: String,
-    commands: Vec<CommandLine>,
-) -> Action {
-    Action { destroys: stack.targets(&device.key), ..Action::new(id, title, Stage::Disks, commands) }
-}
-
-/// A volatile action that activates what `made` created, and is released at the end of the run.
-pub(super) fn brought_up(id: String, title: String, made: &Action, commands: Vec<CommandLine>) -> Action {
-    let needs = vec![made.id.clone()];
-    Action { volatile: true, needs, ..Action::new(id, title, Stage::Disks, commands) }
-}
-
-/// A shell command that evaluates `test` with `words` as arguments, and runs `then` if it passes. If `then`
-/// is empty, the command just returns the test's status. This keeps same-named devices of the running machine
-/// from being released or mistaken for finished work.
-pub(super) fn ours(test: &str, then: &str, words: &[&str]) -> CommandLine {
-    let script = match then {
-        "" => test.to_owned(),
-        then => format!("if {test}; then {then}; fi"),
-    };
-    let fixed = ["sh".to_owned(), "-c".to_owned(), script];
-    CommandLine::new(fixed.into_iter().chain(words.iter().map(|word| (*word).to_owned())))
-}
 
 fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2], RebuildError> {
     if !raid.level.starts_with("raid") && raid.level != "linear" {

@@ -7,9 +7,9 @@
 use crate::system::action::Place;
 use crate::system::model::storage::content::{Content, PartitionTable};
 use crate::system::model::storage::{Device, DeviceKind, Partition};
-use crate::system::rebuild::bare_metal::{Mapped, Room};
 use crate::system::rebuild::error::RebuildError;
-use crate::system::rebuild::stack::Stack;
+use crate::system::rebuild::request::{Mapped, Room};
+use crate::system::rebuild::stack::{Placed, Stack};
 
 /// Partitions are moved and resized by multiples of this value.
 const ALIGN_BYTES: u64 = 1 << 20;
@@ -20,20 +20,71 @@ const SPARE_BYTES: u64 = 64 << 20;
 /// Maximum number of sectors that a DOS table can address.
 const DOS_SECTORS: u64 = 1 << 32;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Placed {
-    pub start_bytes: u64,
-    pub size_bytes: u64,
-}
+impl Stack<'_> {
+    /// Places the partitions, and computes the sizes of the devices on them.
+    /// Places the partitions, and computes the new size of every device.
+    pub fn measure(&mut self) -> Result<(), RebuildError> {
+        for device in &self.storage().devices {
+            if !self.comes_back(&device.key) {
+                continue;
+            }
+            let size = match &device.kind {
+                DeviceKind::Partition(_) => {
+                    self.places.get(device.key.as_str()).map(|place| place.size_bytes)
+                }
+                _ => self.mapping.get(device.key.as_str()).map(|mapped| mapped.to.size_bytes),
+            };
+            let size = size.unwrap_or_else(|| self.size_above(device));
+            self.sizes.insert(&device.key, size);
+            match &device.content {
+                Some(Content::PartitionTable(table)) => {
+                    let placed = place(self, device, table)?;
+                    self.places.extend(placed);
+                }
+                _ => self.check_whole_disk(device)?,
+            }
+        }
+        Ok(())
+    }
 
-impl Placed {
-    fn end_bytes(self) -> u64 {
-        self.start_bytes.saturating_add(self.size_bytes)
+    /// Checks that the contents of an unpartitioned disk fit on its target.
+    fn check_whole_disk(&self, device: &Device) -> Result<(), RebuildError> {
+        let Some(mapped) = self.mapping.get(device.key.as_str()) else { return Ok(()) };
+        let needed_bytes = minimum(self, device);
+        if device.content.is_none() || mapped.to.size_bytes >= needed_bytes {
+            Ok(())
+        } else {
+            Err(too_small(mapped, device, needed_bytes, ""))
+        }
+    }
+
+    /// The new size of a device, derived from the change in size of its parents.
+    fn size_above(&self, device: &Device) -> u64 {
+        let changes = device.parents.iter().filter_map(|key| {
+            let parent = self.storage().device(key)?;
+            Some(self.size(key) as i128 - parent.size_bytes as i128)
+        });
+        let change = match &device.kind {
+            DeviceKind::Opened(_) => changes.min().unwrap_or(0),
+            DeviceKind::Raid(raid) => {
+                let data = match raid.level.as_str() {
+                    "raid1" => 1,
+                    "raid4" | "raid5" => raid.devices.saturating_sub(1),
+                    "raid6" => raid.devices.saturating_sub(2),
+                    "raid10" => raid.devices / 2,
+                    _ => raid.devices,
+                };
+                changes.min().unwrap_or(0) * i128::from(data)
+            }
+            // A volume keeps its size; `lvm` distributes the additional space of its group.
+            _ => 0,
+        };
+        u64::try_from(device.size_bytes as i128 + change).unwrap_or(0)
     }
 }
 
 /// The partitions of `disk`, by key, with their positions on its target.
-pub(super) fn place<'a>(
+fn place<'a>(
     stack: &Stack<'a>,
     disk: &'a Device,
     table: &PartitionTable,
@@ -164,7 +215,7 @@ fn check_alignment(
     }
 }
 
-pub(super) fn too_small(mapped: &Mapped, disk: &Device, needed_bytes: u64, hint: &str) -> RebuildError {
+fn too_small(mapped: &Mapped, disk: &Device, needed_bytes: u64, hint: &str) -> RebuildError {
     let resize = match mapped.to.place {
         // Sizes in plan files use binary units: `G` means GiB.
         Place::Image { .. } => format!("; set `size = \"{}G\"` for it", needed_bytes.div_ceil(1 << 30)),
@@ -180,7 +231,7 @@ pub(super) fn too_small(mapped: &Mapped, disk: &Device, needed_bytes: u64, hint:
 }
 
 /// The smallest size for the contents of `device`; its full size, unless shrinking is allowed.
-pub(super) fn minimum(stack: &Stack<'_>, device: &Device) -> u64 {
+fn minimum(stack: &Stack<'_>, device: &Device) -> u64 {
     minimum_within(stack, device, 0)
 }
 

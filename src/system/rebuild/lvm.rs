@@ -7,8 +7,8 @@
 use crate::system::action::{Action, Check, CommandLine};
 use crate::system::model::storage::content::{Content, PhysicalVolume, VolumeGroup};
 use crate::system::model::storage::{Device, DeviceKind, LogicalVolume};
+use crate::system::rebuild::actions::{brought_up, made, ours};
 use crate::system::rebuild::error::RebuildError;
-use crate::system::rebuild::layers::{brought_up, made, ours};
 use crate::system::rebuild::stack::Stack;
 
 /// Internal volume types, which LVM creates as part of other volumes.

@@ -11,6 +11,7 @@
 //!
 //! Files are restored by the planner, between the stages `FileSystems` and `Boot`.
 
+mod actions;
 pub mod bare_metal;
 mod boot;
 pub mod converge;
@@ -21,6 +22,7 @@ mod layers;
 mod layout;
 mod lvm;
 mod partitions;
+pub mod request;
 pub mod rewrite;
 mod stack;
 

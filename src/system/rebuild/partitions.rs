@@ -6,9 +6,9 @@ use crate::system::action::{Action, CommandLine, Operation, Stage, disk};
 use crate::system::model::storage::Device;
 use crate::system::model::storage::content::{Content, PartitionTable};
 use crate::system::parse::sfdisk::unescape;
-use crate::system::rebuild::bare_metal::{Mapped, Rebuild};
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::layout::partitions;
+use crate::system::rebuild::request::{Mapped, Rebuild};
 use crate::system::rebuild::stack::Stack;
 
 /// Waits until udev, if it is running, has processed new devices.

@@ -7,9 +7,20 @@ use crate::system::model::SystemState;
 use crate::system::model::storage::content::Content;
 use crate::system::model::storage::{Device, DeviceKind, Storage};
 use crate::system::parse::lvm::mapper_name;
-use crate::system::rebuild::bare_metal::{BareMetal, Mapped, Options};
 use crate::system::rebuild::error::RebuildError;
-use crate::system::rebuild::layout::{self, Placed};
+use crate::system::rebuild::request::{BareMetal, Mapped, Options};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Placed {
+    pub start_bytes: u64,
+    pub size_bytes: u64,
+}
+
+impl Placed {
+    pub fn end_bytes(self) -> u64 {
+        self.start_bytes.saturating_add(self.size_bytes)
+    }
+}
 
 /// The devices of the captured machine that are rebuilt.
 pub(super) struct Stack<'a> {
@@ -24,11 +35,11 @@ pub(super) struct Stack<'a> {
     /// Keys of the devices that are rebuilt.
     kept: BTreeSet<&'a str>,
     /// The new size of each rebuilt device, in bytes.
-    sizes: BTreeMap<&'a str, u64>,
+    pub sizes: BTreeMap<&'a str, u64>,
 }
 
 impl<'a> Stack<'a> {
-    /// Decides which devices are rebuilt, and their sizes.
+    /// Decides which devices are rebuilt.
     pub fn new(asked: &BareMetal<'a>, warnings: &mut Vec<String>) -> Result<Self, RebuildError> {
         let mut stack = Stack {
             state: asked.state,
@@ -42,7 +53,6 @@ impl<'a> Stack<'a> {
         stack.check_names()?;
         stack.keep(warnings);
         stack.check_left_out(warnings)?;
-        stack.measure()?;
         Ok(stack)
     }
 
@@ -256,65 +266,5 @@ impl<'a> Stack<'a> {
             ));
         }
         Ok(())
-    }
-
-    /// Places the partitions, and computes the sizes of the devices on them.
-    fn measure(&mut self) -> Result<(), RebuildError> {
-        for device in &self.storage().devices {
-            if !self.comes_back(&device.key) {
-                continue;
-            }
-            let size = match &device.kind {
-                DeviceKind::Partition(_) => {
-                    self.places.get(device.key.as_str()).map(|place| place.size_bytes)
-                }
-                _ => self.mapping.get(device.key.as_str()).map(|mapped| mapped.to.size_bytes),
-            };
-            let size = size.unwrap_or_else(|| self.size_above(device));
-            self.sizes.insert(&device.key, size);
-            match &device.content {
-                Some(Content::PartitionTable(table)) => {
-                    let placed = layout::place(self, device, table)?;
-                    self.places.extend(placed);
-                }
-                _ => self.check_whole_disk(device)?,
-            }
-        }
-        Ok(())
-    }
-
-    /// Checks that the contents of an unpartitioned disk fit on its target.
-    fn check_whole_disk(&self, device: &Device) -> Result<(), RebuildError> {
-        let Some(mapped) = self.mapping.get(device.key.as_str()) else { return Ok(()) };
-        let needed_bytes = layout::minimum(self, device);
-        if device.content.is_none() || mapped.to.size_bytes >= needed_bytes {
-            Ok(())
-        } else {
-            Err(layout::too_small(mapped, device, needed_bytes, ""))
-        }
-    }
-
-    /// The new size of a device, derived from the change in size of its parents.
-    fn size_above(&self, device: &Device) -> u64 {
-        let changes = device.parents.iter().filter_map(|key| {
-            let parent = self.storage().device(key)?;
-            Some(self.size(key) as i128 - parent.size_bytes as i128)
-        });
-        let change = match &device.kind {
-            DeviceKind::Opened(_) => changes.min().unwrap_or(0),
-            DeviceKind::Raid(raid) => {
-                let data = match raid.level.as_str() {
-                    "raid1" => 1,
-                    "raid4" | "raid5" => raid.devices.saturating_sub(1),
-                    "raid6" => raid.devices.saturating_sub(2),
-                    "raid10" => raid.devices / 2,
-                    _ => raid.devices,
-                };
-                changes.min().unwrap_or(0) * i128::from(data)
-            }
-            // A volume keeps its size; `lvm` distributes the additional space of its group.
-            _ => 0,
-        };
-        u64::try_from(device.size_bytes as i128 + change).unwrap_or(0)
     }
 }

@@ -3,11 +3,10 @@
 use crate::system::action::{Action, DiskIdentity, Operation, Stage};
 use crate::system::model::boot::{Firmware, Loader};
 use crate::system::model::storage::DeviceKind;
-use crate::system::rebuild::bare_metal::{
-    BareMetal, InterfaceHere, Mapped, Options, Rebuild, Room, captured_disk, plan,
-};
+use crate::system::rebuild::bare_metal::{captured_disk, plan};
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::fixture::{Machine, fed, fs, layered, shown, small, swap, to_device, to_image};
+use crate::system::rebuild::request::{BareMetal, InterfaceHere, Mapped, Options, Rebuild, Room};
 
 const SDA: &str = "disk:serial-S-sda";
 const SDB: &str = "disk:serial-S-sdb";

@@ -1,14 +1,14 @@
 //! `lifeboat plan apply`: applies a plan.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::plan::ApplyArgs;
-use crate::cli::commands::plan::build::of_file;
+use crate::cli::commands::plan::build::{holds, of_file};
 use crate::cli::commands::plan::operator::People;
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::context::Context;
+use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::notifying::{self, Activity};
 use crate::cli::opening;
 use crate::plan::apply::record::{Outcome as RunOutcome, RunRecord};
@@ -18,7 +18,6 @@ use crate::plan::explain::{estimate, verdict};
 use crate::plan::forecast::State;
 use crate::plan::{explain, shelf};
 use crate::sys::clock::SystemClock;
-use crate::sys::file::absolute;
 use crate::text::{escape, format};
 
 /// Runs the command, and sends notifications as for a restore with the plan's name.
@@ -128,16 +127,6 @@ fn options(args: &ApplyArgs) -> Options {
         repeat: args.repeat.clone(),
         once: args.once.clone(),
     }
-}
-
-/// Local directories that the restore depends on: the repository, and Lifeboat's state and cache.
-pub fn holds(choice: Option<&RepositoryChoice>, context: &Context) -> Result<Vec<PathBuf>, Failure> {
-    let urls = choice.into_iter().flat_map(RepositoryChoice::urls);
-    let mut holds: Vec<PathBuf> =
-        urls.filter_map(crate::store::directory_of).map(|path| absolute(&path)).collect();
-    holds.push(absolute(&context.state_dir()?));
-    holds.push(absolute(&context.cache_dir()?));
-    Ok(holds)
 }
 
 fn dry_run(plan: &Plan, options: &Options, context: &Context) -> CommandResult {

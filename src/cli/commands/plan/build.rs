@@ -1,13 +1,12 @@
 //! `lifeboat plan build`: builds a plan from a plan file.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::plan::BuildArgs;
-use crate::cli::commands::plan::apply::holds;
-use crate::cli::context::Context;
+use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{choosing, opening};
 use crate::plan::apply::cut_off::cut_off;
@@ -20,7 +19,7 @@ use crate::plan::file::check::check;
 use crate::plan::file::model::PlanFile;
 use crate::plan::shelf;
 use crate::sys::clock::SystemClock;
-use crate::sys::file::read_bounded;
+use crate::sys::file::{absolute, read_bounded};
 use crate::text::{escape, format};
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
@@ -154,4 +153,14 @@ fn summary(plan: &Plan) -> String {
         text.push_str(&format!("{}\n", escape::text(&line)));
     }
     text
+}
+
+/// Local directories that the restore depends on: the repository, and Lifeboat's state and cache.
+pub fn holds(choice: Option<&RepositoryChoice>, context: &Context) -> Result<Vec<PathBuf>, Failure> {
+    let urls = choice.into_iter().flat_map(RepositoryChoice::urls);
+    let mut holds: Vec<PathBuf> =
+        urls.filter_map(crate::store::directory_of).map(|path| absolute(&path)).collect();
+    holds.push(absolute(&context.state_dir()?));
+    holds.push(absolute(&context.cache_dir()?));
+    Ok(holds)
 }

@@ -12,8 +12,8 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::opening;
 use crate::plan::apply::cut_off::{InterruptedRun, cut_off};
+use crate::plan::apply::directory;
 use crate::plan::apply::record::{self, RunRecord, read_one};
-use crate::plan::apply::{directory, keep};
 use crate::plan::error::PlanError;
 use crate::plan::evidence;
 use crate::repo::evidence::{EVIDENCE_PREFIX, few};
@@ -37,7 +37,7 @@ pub fn list(args: &RunsArgs, context: &Context) -> CommandResult {
     let records = if args.repository {
         signed(&repository(context)?, context)?
     } else {
-        let paths = keep::runs(&context.state_dir()?)?;
+        let paths = record::runs(&context.state_dir()?)?;
         paths.iter().filter_map(|path| read_one(path)).collect()
     };
     let unfinished = if args.repository { Vec::new() } else { cut_off(&context.state_dir()?) };
@@ -176,7 +176,7 @@ pub fn verify(name: &str, context: &Context) -> CommandResult {
 
 /// Expands the prefix `name` to a unique run id, searching this machine and then the repository.
 fn whole(name: &str, context: &Context, state_dir: &Path) -> Result<String, Failure> {
-    let here = keep::runs(state_dir)?;
+    let here = record::runs(state_dir)?;
     let run = |path: &Path| path.file_stem()?.to_str()?.strip_prefix("run-").map(str::to_owned);
     let mut known: Vec<String> = here.iter().filter_map(|path| run(path)).collect();
     known.retain(|run| run.starts_with(name));

@@ -2,7 +2,7 @@
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::cli::commands::plan::apply::holds;
+use crate::cli::commands::plan::build::holds;
 use crate::cli::commands::plan::{DiffArgs, Format, ShowArgs, VerifyArgs, runs};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};

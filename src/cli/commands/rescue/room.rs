@@ -10,7 +10,7 @@ use std::path::Path;
 use crate::cli::commands::rescue::show::space;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::drill::rehearse::database_of;
+use crate::drill::prepare::database_of;
 use crate::drill::rescues::{Loading, loaded};
 use crate::plan::artefact::Plan;
 use crate::plan::build::look::{LOADED_TIMES, existing};

@@ -4,8 +4,7 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::setup::answers::Answers;
-use crate::cli::commands::setup::steps::invocation;
+use crate::cli::commands::setup::call::invocation;
 use crate::cli::context::Context;
 use crate::cli::environment;
 use crate::cli::exit::Failure;
@@ -54,9 +53,9 @@ fn scheduled(settings: &Settings) -> Vec<(&String, &String)> {
 }
 
 /// A credentials file with the shell's long-term access key, if a bucket needs the key and no file exists.
-pub fn credentials(answers: Option<&Answers>, context: &Context) -> Option<(PathBuf, String)> {
+pub fn credentials(new_url: Option<&String>, context: &Context) -> Option<(PathBuf, String)> {
     let configured = scheduled(context.settings().ok()?).into_iter().map(|(_, url)| url);
-    let mut urls = configured.chain(answers.map(|answers| &answers.url));
+    let mut urls = configured.chain(new_url);
     let is_needed = urls.any(|url| options(url).is_some_and(|options| options.profile.is_none()));
     let path = context.environment.path("HOME")?.join(".aws/credentials");
     if !is_needed || path.symlink_metadata().is_ok() || variable("AWS_SESSION_TOKEN").is_some() {

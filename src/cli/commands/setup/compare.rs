@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::setup::steps::call;
+use crate::cli::commands::setup::call::call;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::scratch::Scratch;

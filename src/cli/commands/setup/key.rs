@@ -7,12 +7,13 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::base::role::Role;
+use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
 use crate::cli::choosing::own_host;
 use crate::cli::commands::bootstrap::destination;
 use crate::cli::commands::key::{read_recipients, slot_label};
 use crate::cli::commands::setup::answers::{OwnKey, quoted};
-use crate::cli::commands::setup::steps::{Step, Work, recipient};
+use crate::cli::commands::setup::work::{Step, Work};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::global::GlobalArgs;
@@ -25,8 +26,10 @@ use crate::repo::certificate::ANY_HOST;
 use crate::repo::slots::{NewSlot, create_slot};
 use crate::runbook::library;
 use crate::sys::clock::SystemClock;
-use crate::sys::file::{atomic_write, create_private, create_private_dir};
+use crate::sys::file::{atomic_write, create_private, create_private_dir, read_bounded};
 use crate::text::escape;
+
+pub(super) const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 
 /// The repositories that jobs are backed up to.
 pub fn in_use(settings: &Settings) -> impl Iterator<Item = (&String, &RepositorySettings)> {
@@ -124,4 +127,12 @@ fn leave_kit(repository: &RepositorySettings, identity: &Path, context: &Context
     atomic_write(&path, text.as_bytes())?;
     context.output.note(&format!("{} is no longer needed: delete it.", escape::path(file)));
     Ok(())
+}
+
+/// The public key of the identity in `path`; for an SSH key, the path of its `.pub` file.
+pub fn recipient(path: &Path) -> Result<String, Failure> {
+    let text = read_bounded(path, IDENTITY_MAX_BYTES)?;
+    let text = SecretText::new(String::from_utf8_lossy(&text).trim().to_owned());
+    let beside = || format!("{}.pub", path.display());
+    Ok(Identity::parse(&text).map_or_else(|_| beside(), |identity| identity.to_recipient().to_string()))
 }

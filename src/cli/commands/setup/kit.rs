@@ -4,7 +4,7 @@ use std::ffi::OsString;
 
 use crate::cli::commands::setup::Args;
 use crate::cli::commands::setup::answers::{Answers, OwnKey};
-use crate::cli::commands::setup::steps::{Step, Work};
+use crate::cli::commands::setup::work::{Step, Work};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::kits::{self, Archive, Note};

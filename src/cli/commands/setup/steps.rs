@@ -1,13 +1,15 @@
 //! Finds the missing steps on this machine, and runs them.
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
 use crate::cli::commands::bootstrap::destination;
 use crate::cli::commands::schedule;
 use crate::cli::commands::setup::answers::{Answers, MARK, NEVER, OwnKey, replacement_hook};
+use crate::cli::commands::setup::call::call;
+use crate::cli::commands::setup::key::recipient;
+use crate::cli::commands::setup::work::{Step, Work};
 use crate::cli::commands::setup::{Args, bucket, compare, expect_secrets, key, kit, replacement};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -19,51 +21,14 @@ use crate::crypto::x25519::Identity;
 use crate::health::record::Records;
 use crate::repo::config::ConfigError;
 use crate::sys::child::Ending;
-use crate::sys::command::{Finished, Input, Invocation};
-use crate::sys::error::SysError;
-use crate::sys::file::{atomic_write, create_private, create_private_dir, read_bounded};
+use crate::sys::command::Input;
+use crate::sys::file::{atomic_write, create_private, create_private_dir};
 use crate::text::escape;
 
 /// Marker file in the state directory, written once a test message has been delivered.
 const FIRST_MESSAGE: &str = "first-message";
-const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 /// Exit statuses of a backup that is usable but incomplete.
 const IN_PART: [i32; 2] = [3, 6];
-/// Environment variables that would override the configured repository or key.
-const KEYS: [&str; 5] = [
-    "LIFEBOAT_REPO",
-    "LIFEBOAT_IDENTITY_FILE",
-    "LIFEBOAT_PASSPHRASE",
-    "LIFEBOAT_PASSPHRASE_FILE",
-    "LIFEBOAT_PASSPHRASE_COMMAND",
-];
-
-#[derive(Clone)]
-pub struct Step {
-    /// The action, phrased to follow "cannot" in error messages.
-    pub what: String,
-    pub work: Work,
-}
-
-#[derive(Clone)]
-pub enum Work {
-    /// Creates an age identity in this file.
-    Key(PathBuf),
-    /// Creates a repository at this URL, with the given key or else the configured key.
-    Repository(String, Option<OwnKey>),
-    /// Replaces a lost key of these repositories.
-    NewKey(OwnKey, Vec<String>),
-    Schedule,
-    /// Sends a test message.
-    Message,
-    Files(Vec<(PathBuf, String)>),
-    /// Makes this machine's first backup of a job.
-    Backup(String),
-    /// Runs this command, with the kit's passphrase as input.
-    Kit(Vec<OsString>),
-    /// Restores some files, and compares them with their sources.
-    Compare,
-}
 
 /// All missing steps, in order. `context` has the existing configuration, or an empty one.
 pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Result<Vec<Step>, Failure> {
@@ -115,7 +80,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
         }
     };
     if is_scheduled {
-        if let Some(file) = bucket::credentials(answers, context) {
+        if let Some(file) = bucket::credentials(answers.map(|answers| &answers.url), context) {
             add(
                 format!("save this shell's S3 access key as the default in {}", escape::path(&file.0)),
                 Work::Files(vec![file]),
@@ -249,14 +214,6 @@ impl Step {
     }
 }
 
-/// The public key of the identity in `path`; for an SSH key, the path of its `.pub` file.
-pub fn recipient(path: &Path) -> Result<String, Failure> {
-    let text = read_bounded(path, IDENTITY_MAX_BYTES)?;
-    let text = SecretText::new(String::from_utf8_lossy(&text).trim().to_owned());
-    let beside = || format!("{}.pub", path.display());
-    Ok(Identity::parse(&text).map_or_else(|_| beside(), |identity| identity.to_recipient().to_string()))
-}
-
 /// Runs `init` and shows its output, minus the "Next:" hint.
 fn init(words: Vec<OsString>, context: &Context) -> Result<(), Failure> {
     announce(&words, context);
@@ -279,32 +236,4 @@ fn run(words: Vec<OsString>, input: Input<'_>, context: &Context) -> Result<bool
         Ending::Exited(status) if IN_PART.contains(&status) => Ok(false),
         _ => compare::done(finished, &verb).map(|_| true),
     }
-}
-
-/// Runs this program with only the configuration, as a timer does.
-pub fn call(
-    words: Vec<OsString>,
-    input: Input<'_>,
-    is_in_sight: bool,
-    context: &Context,
-) -> Result<Finished, Failure> {
-    let invocation = Invocation { is_in_sight, ..invocation(words, context)? };
-    Ok(invocation.run(input, Some(context.interrupt()?))?)
-}
-
-pub fn invocation(words: Vec<OsString>, context: &Context) -> Result<Invocation, Failure> {
-    let program = std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))?;
-    let mut invocation = Invocation::new(program, words);
-    let variables = [
-        ("LIFEBOAT_CONFIG", &context.global.config),
-        ("LIFEBOAT_STATE_DIR", &context.global.state_dir),
-        ("LIFEBOAT_CACHE_DIR", &context.global.cache_dir),
-    ];
-    for (name, value) in variables {
-        if let Some(value) = value {
-            invocation = invocation.variable(name, value);
-        }
-    }
-    invocation.environment.without.extend(KEYS.map(Into::into));
-    Ok(invocation)
 }

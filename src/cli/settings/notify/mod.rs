@@ -13,11 +13,10 @@ use crate::cli::settings::notify::model::{ContactSettings, GroupSettings, RuleSe
 use crate::notify::event::{Outcome, Severity};
 use crate::notify::model::{
     Audience, Channel, ChannelKind, Contact, Directory, Escalation, EscalationStep, Group, Rule,
-    SecretSource, SmtpTls,
+    SecretSource, SmtpTls, Template,
 };
 use crate::notify::quiet::{QuietHours, parse_day, parse_time_of_day};
 use crate::notify::route::ACK_WITHIN;
-use crate::notify::template::Template;
 use crate::text::zone::Zone;
 
 /// Converts the settings for the notifier. They were already checked; anything still invalid is left out.

@@ -18,8 +18,8 @@ use crate::store::key::Key;
 use crate::store::memory::MemoryStore;
 use crate::store::random::Random;
 use crate::store::recording::RecordingStore;
-use crate::store::remote::wait;
-use crate::store::tuning::{Notice, Tuning, wrap, wrap_with};
+use crate::store::remote::{wait, wrap, wrap_with};
+use crate::store::tuning::{Notice, Tuning};
 
 struct World {
     memory: MemoryStore,

@@ -9,9 +9,9 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::base::duration;
+use crate::base::hex::percent_decode;
 use crate::base::limits::META_PACK_DIGIT;
 use crate::store::key::Key;
-use crate::store::place::percent_decode;
 use crate::store::vault::{LockMode, LockPolicy};
 
 /// Every option with its purpose.

@@ -2,22 +2,20 @@
 //!
 //! Afterwards, restored directories get their final permissions, and their ancestors get their old ones back.
 
-use std::fs::File;
 use std::io;
 use std::os::fd::{AsFd, OwnedFd};
 
-use rustix::fs::{AtFlags, CWD, Gid, Mode, OFlags, Uid};
+use rustix::fs::{AtFlags, CWD, Mode, OFlags};
 use rustix::io::Errno;
 
 use crate::sys::error::{SysError, SysResult};
-use crate::sys::meta::acl::{ACCESS_ACL, DEFAULT_ACL};
+use crate::sys::meta::acl::DEFAULT_ACL;
 use crate::sys::meta::flags;
 use crate::sys::meta::xattrs::fd_path;
 use crate::sys::path::check_name;
 use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
 use crate::sys::target::TargetDir;
-use crate::sys::target::attributes::Attributes;
 
 /// The permissions that an owner needs to work in a directory.
 const OWNERS_RIGHTS: u32 = 0o700;
@@ -65,25 +63,6 @@ impl TargetDir {
             Ok(opened) => Ok(OpenedUp { path, ..opened }),
             Err(error) => Err(SysError::new("open up the directory", path, error)),
         }
-    }
-
-    /// Makes `name` private before it is rewritten, if its current owner, mode or ACL could expose the data.
-    pub fn close_to_others(&self, name: &[u8], file: &File, wanted: &Attributes<'_>) -> SysResult<()> {
-        let close = || -> io::Result<()> {
-            let stat = Stat::of_fd(file)?;
-            let has_acl = rustix::fs::fgetxattr(file, ACCESS_ACL, &mut [0u8; 0]).is_ok_and(|len| len > 0);
-            let changes = |wanted: Option<u32>, present| wanted.is_some_and(|wanted| wanted != present);
-            let is_wider = wanted.mode12.is_some_and(|wanted| stat.mode12 & 0o777 & !wanted != 0);
-            if !is_wider && !has_acl && !changes(wanted.uid, stat.uid) && !changes(wanted.gid, stat.gid) {
-                return Ok(());
-            }
-            if process::is_root() {
-                let (uid, gid) = process::own_ids();
-                rustix::fs::fchown(file, Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)))?;
-            }
-            Ok(rustix::fs::fchmod(file, Mode::from_raw_mode(0o600))?)
-        };
-        close().map_err(|error| self.handle().error("restrict access to", name, error))
     }
 
     /// Removes the default ACL that this new directory has inherited, so that its entries do not inherit it.

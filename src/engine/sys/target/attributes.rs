@@ -254,3 +254,24 @@ fn timespec(time: Option<Timestamp>) -> Timespec {
         None => Timespec { tv_sec: 0, tv_nsec: UTIME_OMIT },
     }
 }
+
+impl TargetDir {
+    /// Makes `name` private before it is rewritten, if its current owner, mode or ACL could expose the data.
+    pub fn close_to_others(&self, name: &[u8], file: &File, wanted: &Attributes<'_>) -> SysResult<()> {
+        let close = || -> io::Result<()> {
+            let stat = Stat::of_fd(file)?;
+            let has_acl = rustix::fs::fgetxattr(file, ACCESS_ACL, &mut [0u8; 0]).is_ok_and(|len| len > 0);
+            let changes = |wanted: Option<u32>, present| wanted.is_some_and(|wanted| wanted != present);
+            let is_wider = wanted.mode12.is_some_and(|wanted| stat.mode12 & 0o777 & !wanted != 0);
+            if !is_wider && !has_acl && !changes(wanted.uid, stat.uid) && !changes(wanted.gid, stat.gid) {
+                return Ok(());
+            }
+            if process::is_root() {
+                let (uid, gid) = process::own_ids();
+                rustix::fs::fchown(file, Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)))?;
+            }
+            Ok(rustix::fs::fchmod(file, Mode::from_raw_mode(0o600))?)
+        };
+        close().map_err(|error| self.handle().error("restrict access to", name, error))
+    }
+}

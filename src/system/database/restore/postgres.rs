@@ -11,9 +11,9 @@
 
 use crate::repo::attachment::AttachedFile;
 use crate::system::action::{Action, Check, CommandLine, Fallback};
-use crate::system::database::manifest::Database;
+use crate::system::database::manifest::{Database, POSTGRES_TABLES};
+use crate::system::database::postgres::conninfo;
 use crate::system::database::postgres::roles::{KEPT, literal};
-use crate::system::database::postgres::{TABLES, conninfo};
 use crate::system::database::restore::{Restore, RestoreError, Stages, WITHOUT_SPACES, wrong};
 
 /// The maintenance database, which always exists and is used for connecting.
@@ -307,7 +307,7 @@ impl Restore<'_> {
         let mut database = self.expectations(name)?.clone();
         if is_common(at) {
             // This database was loaded in place, so it may contain additional tables.
-            database.expect.remove(TABLES);
+            database.expect.remove(POSTGRES_TABLES);
         }
         let comparison = comparison(&database, self.manifest?.counts_in_order);
         let command = if self.target.resumes && !is_common(at) {
@@ -397,7 +397,8 @@ fn comparison(database: &Database, counts_in_order: bool) -> String {
     );
     for (query, text) in &database.expect {
         // A mismatch is an error unless another table offers the expected count in `spare`.
-        let offer = if counts_in_order || query == TABLES { "" } else { "spare := spare || found; " };
+        let offer =
+            if counts_in_order || query == POSTGRES_TABLES { "" } else { "spare := spare || found; " };
         script.push_str(&format!(
             "EXECUTE {query} INTO found; IF found IS DISTINCT FROM {text} THEN differing := differing || \
              format(E'\\nexpected %s, found %s: %s', {text}, found, {query}); \

@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use crate::system::action::{CommandLine, Stage, Stdin};
 use crate::system::model::Sensitive;
 use crate::system::model::accounts::{Password, User};
-use crate::system::rebuild::bare_metal::Rebuild;
 use crate::system::rebuild::converge::{Converge, chain};
+use crate::system::rebuild::request::Rebuild;
 
 /// Sets the password hashes of the accounts named in `$0`, from the captured `shadow` on standard input.
 const PASSWORDS: &str = "awk -F: -v names=\" $0 \" \

@@ -14,8 +14,8 @@ use std::collections::BTreeMap;
 
 use crate::system::action::{Action, CommandLine, Operation, Stage};
 use crate::system::model::SystemState;
-use crate::system::rebuild::bare_metal::Rebuild;
 use crate::system::rebuild::error::RebuildError;
+use crate::system::rebuild::request::Rebuild;
 
 /// Runs systemctl `$0` for each unit, and lists those for which it failed.
 const UNITS: &str = "failed=; for unit; do systemctl \"$0\" \"$unit\" || failed=\"$failed $unit\"; done; \

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::system::action::{CommandLine, Operation, Stage, Stdin};
 use crate::system::model::packages::{Package, PackageManager, PackageStatus};
-use crate::system::rebuild::bare_metal::Rebuild;
 use crate::system::rebuild::converge::{Converge, chain, literal};
+use crate::system::rebuild::request::Rebuild;
 
 /// Maximum number of packages named in a warning.
 const NAMED_MAX: usize = 10;

@@ -10,10 +10,11 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::memory::MemoryStore;
+use crate::store::remote::wrap;
 use crate::store::replicas::spec::{ReplicaSpec, SetOptions};
 use crate::store::replicas::{Opened, ReplicatedStore};
 use crate::store::s3::tests::fake::Fake;
-use crate::store::tuning::{Tuning, wrap};
+use crate::store::tuning::Tuning;
 use crate::store::{BlockingStore as _, Store};
 
 const STANDARD: WarmUp = WarmUp { speed: WarmUpSpeed::Standard, days: 7 };

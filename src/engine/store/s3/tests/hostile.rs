@@ -8,8 +8,9 @@ use super::fake::{Circle, Fake, Fault};
 use super::{client, key, patient};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
+use crate::store::remote::wrap;
 use crate::store::s3::answers::ANSWER_MAX_BYTES;
-use crate::store::tuning::{Tuning, wrap};
+use crate::store::tuning::Tuning;
 
 /// The bytes that are on their way when somebody stops listening: buffers of the system and of the client.
 const IN_FLIGHT_BYTES: u64 = 16 << 20;

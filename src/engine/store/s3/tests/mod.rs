@@ -22,12 +22,13 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::memory::MemoryStore;
 use crate::store::probe::{Property, probe, spare_key};
+use crate::store::remote::wrap;
 use crate::store::replicas::spec::{ReplicaSpec, SetOptions};
 use crate::store::replicas::{Opened, ReplicatedStore};
 use crate::store::s3::S3Store;
 use crate::store::s3::features::Extra;
 use crate::store::s3::options::S3Options;
-use crate::store::tuning::{Tuning, wrap};
+use crate::store::tuning::Tuning;
 use crate::store::vault::LockMode;
 
 fn key(name: &str) -> Key {

@@ -1,0 +1,33 @@
+//! The steps of a setup, as data. `steps` finds and runs them.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use crate::cli::commands::setup::answers::OwnKey;
+
+#[derive(Clone)]
+pub struct Step {
+    /// The action, phrased to follow "cannot" in error messages.
+    pub what: String,
+    pub work: Work,
+}
+
+#[derive(Clone)]
+pub enum Work {
+    /// Creates an age identity in this file.
+    Key(PathBuf),
+    /// Creates a repository at this URL, with the given key or else the configured key.
+    Repository(String, Option<OwnKey>),
+    /// Replaces a lost key of these repositories.
+    NewKey(OwnKey, Vec<String>),
+    Schedule,
+    /// Sends a test message.
+    Message,
+    Files(Vec<(PathBuf, String)>),
+    /// Makes this machine's first backup of a job.
+    Backup(String),
+    /// Runs this command, with the kit's passphrase as input.
+    Kit(Vec<OsString>),
+    /// Restores some files, and compares them with their sources.
+    Compare,
+}

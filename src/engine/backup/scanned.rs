@@ -1,0 +1,187 @@
+//! A listed directory, and the tickets through which its subdirectories are handed from thread to thread.
+
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::{Arc, Condvar, Mutex, PoisonError};
+
+use crate::backup::folder::Folder;
+use crate::backup::roots::RootNode;
+use crate::base::time::Timestamp;
+use crate::filter::{DirFilter, Reason};
+use crate::repo::tree::LeftOut;
+use crate::sys::dir::Listed;
+use crate::sys::error::{SysError, SysResult};
+use crate::sys::stat::Stat;
+
+/// The entries of a directory that are sources or lead to sources.
+pub(super) type Named = BTreeMap<Vec<u8>, RootNode>;
+
+#[derive(Debug)]
+pub struct Scanned {
+    pub dir: Arc<Folder>,
+    /// The directory's own metadata, read before it was listed.
+    pub stat: Stat,
+    /// When `stat` was read. Uses the real clock, because it is compared with file system timestamps.
+    pub seen: Timestamp,
+    /// The rules applied to the directory; `None` if it only leads to sources.
+    pub filter: Option<Arc<DirFilter>>,
+    pub xattrs: Vec<(Vec<u8>, Vec<u8>)>,
+    pub flags: u32,
+    /// Entries to back up, sorted by name.
+    pub entries: VecDeque<Found>,
+    /// Entries that a rule leaves out, with the reason.
+    pub excluded: Vec<(Vec<u8>, Reason)>,
+    /// Entries that exist but cannot be backed up, with the reason.
+    pub faults: Vec<(Vec<u8>, String)>,
+    /// Entries that vanished while the directory was read, with inode numbers.
+    pub vanished: Vec<(Vec<u8>, u64)>,
+    /// Sources that cannot be reached.
+    pub lost: Vec<(Vec<u8>, SysError)>,
+    /// The reason, if all the contents are excluded.
+    pub contents: Option<Reason>,
+    /// The reason, if the directory's own metadata is incomplete.
+    pub own_fault: Option<String>,
+    /// Warnings about ignore files and marker files.
+    pub warnings: Vec<String>,
+    /// True if the directory only leads to sources, and nothing else in it is wanted.
+    pub is_between: bool,
+    /// Why entries may be missing here, such as an unmounted disk.
+    pub doubt: Option<String>,
+}
+
+/// An entry to back up.
+#[derive(Debug)]
+pub struct Found {
+    pub listed: Listed,
+    pub next: Next,
+    /// True if the user named this entry as a source.
+    pub is_source: bool,
+}
+
+/// How an entry is backed up.
+#[derive(Debug)]
+pub enum Next {
+    /// Not a directory.
+    Take,
+    /// A directory, to be listed through this ticket.
+    Enter(Arc<Ticket>),
+    /// A directory stored without its contents, for the given reason.
+    Keep(Reason),
+    /// A directory that cannot be opened.
+    Closed(SysError),
+}
+
+impl Scanned {
+    /// Everything in the directory that will not be in the snapshot.
+    pub fn left_out(&self) -> LeftOut {
+        let unread = self.faults.iter().map(|(name, _)| name.clone()).collect();
+        if self.is_between || self.doubt.is_some() || self.contents.is_some() || self.is_emptied() {
+            return LeftOut { unread, ..LeftOut::everything() };
+        }
+        let is_taken = |name: &[u8]| {
+            self.entries.binary_search_by(|found| found.listed.name.as_slice().cmp(name)).is_ok()
+        };
+        let excluded = self.excluded.iter().map(|(name, _)| name).filter(|name| !is_taken(name));
+        LeftOut { names: excluded.cloned().collect(), unread, ..LeftOut::default() }
+    }
+
+    /// True if the directory is completely empty, without even excluded entries.
+    pub fn is_bare(&self) -> bool {
+        self.entries.is_empty()
+            && self.excluded.is_empty()
+            && self.faults.is_empty()
+            && self.vanished.is_empty()
+            && self.contents.is_none()
+    }
+
+    /// True if a pattern such as `dir/*` leaves out everything here.
+    pub(super) fn is_emptied(&self) -> bool {
+        self.entries.is_empty() && self.excluded.iter().any(|(_, reason)| reason.is_about_all())
+    }
+}
+
+/// A directory that will be needed.
+pub struct Ticket {
+    state: Mutex<State>,
+    changed: Condvar,
+}
+
+impl std::fmt::Debug for Ticket {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str("Ticket")
+    }
+}
+
+enum State {
+    Waiting(Box<Request>),
+    Running,
+    Ready(Box<SysResult<Scanned>>),
+    Taken,
+}
+
+/// The directory that a ticket stands for.
+pub(super) struct Request {
+    pub what: DirKind,
+    pub path: Vec<u8>,
+}
+
+/// Kinds of directory in the walk.
+pub(super) enum DirKind {
+    /// A directory inside a source; `named` holds any nested sources.
+    Inside { parent: Arc<Folder>, name: Vec<u8>, filter: Arc<DirFilter>, named: BTreeMap<Vec<u8>, RootNode> },
+    /// A source that is a directory, or a directory on the way to sources.
+    Root(RootNode),
+}
+
+fn taken_error() -> SysError {
+    SysError::new("list", &b""[..], std::io::Error::other("the directory was consumed already"))
+}
+
+impl Ticket {
+    pub(super) fn new(what: DirKind, path: Vec<u8>) -> Arc<Self> {
+        let request = Box::new(Request { what, path });
+        Arc::new(Self { state: Mutex::new(State::Waiting(request)), changed: Condvar::new() })
+    }
+
+    fn lock(&self) -> std::sync::MutexGuard<'_, State> {
+        // The state is replaced in one step, so a poisoned lock still holds a valid value.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn is_waiting(&self) -> bool {
+        matches!(*self.lock(), State::Waiting(_))
+    }
+
+    pub(super) fn begin(&self) -> Option<Box<Request>> {
+        let mut state = self.lock();
+        match std::mem::replace(&mut *state, State::Running) {
+            State::Waiting(request) => Some(request),
+            other => {
+                *state = other;
+                None
+            }
+        }
+    }
+
+    pub(super) fn finish(&self, result: SysResult<Scanned>) {
+        *self.lock() = State::Ready(Box::new(result));
+        self.changed.notify_all();
+    }
+
+    /// Marks the ticket as used.
+    pub(super) fn close(&self) {
+        *self.lock() = State::Taken;
+        self.changed.notify_all();
+    }
+
+    pub(super) fn wait(&self) -> SysResult<Scanned> {
+        let mut state = self.lock();
+        loop {
+            match std::mem::replace(&mut *state, State::Taken) {
+                State::Ready(result) => return *result,
+                State::Taken => return Err(taken_error()),
+                other => *state = other,
+            }
+            state = self.changed.wait(state).unwrap_or_else(PoisonError::into_inner);
+        }
+    }
+}
