@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::base::ids::SnapshotId;
 use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::browsing::Opened;
-use crate::cli::commands::database::args::RestoreArgs;
+use crate::cli::choosing::FilterArgs;
 use crate::cli::commands::database::databases_of;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
@@ -63,8 +63,8 @@ impl<'a> Available<'a> {
     }
 }
 
-pub fn show(args: &RestoreArgs, opened: &Opened<'_>, context: &Context) -> CommandResult {
-    let snapshots = opened.snapshots(&[], &args.filter)?;
+pub fn show(filter: &FilterArgs, opened: &Opened<'_>, context: &Context) -> CommandResult {
+    let snapshots = opened.snapshots(&[], filter)?;
     opened.finish();
     let mut newest: BTreeMap<(&str, &Option<String>, &str), Available<'_>> = BTreeMap::new();
     // Snapshots are sorted oldest first, so the newest dump wins.

@@ -1,35 +1,9 @@
 //! Parses the destination of `database restore`.
 
-use crate::cli::commands::database::args::RestoreArgs;
-use crate::cli::exit::Failure;
-use crate::repo::attachment::Attachment;
-use crate::repo::snapshot::Snapshot;
 use crate::system::database::restore::Target;
 
-pub fn target(args: &RestoreArgs, snapshot: &Snapshot, attachment: &Attachment) -> Result<Target, Failure> {
-    let mut target = Target {
-        run_as: args.run_as.clone(),
-        credentials_file: args.credentials_file.as_ref().map(|file| file.to_string_lossy().into_owned()),
-        bin_dir: args.bin_dir.as_ref().map(|dir| dir.to_string_lossy().into_owned()),
-        program: args.program.clone(),
-        databases: args.only.clone(),
-        replace: args.replace,
-        snapshot: snapshot.id.short(),
-        ..Target::default()
-    };
-    let Some(place) = &args.to else { return Ok(target) };
-    if matches!(attachment.engine.as_deref(), Some("sqlite" | "redis" | "postgres-base" | "command")) {
-        target.path = Some(place.clone());
-        return Ok(target);
-    }
-    parse_place(place, &mut target).ok_or_else(|| {
-        Failure::usage(format!("--to {place:?} is neither [USER@]HOST[:PORT] nor [USER@]SOCKET[:PORT]"))
-    })?;
-    Ok(target)
-}
-
 /// Reads `[USER@]HOST[:PORT]`, `[USER@][ADDRESS][:PORT]` and `[USER@]SOCKET[:PORT]`.
-fn parse_place(place: &str, target: &mut Target) -> Option<()> {
+pub(super) fn parse_place(place: &str, target: &mut Target) -> Option<()> {
     let (user, server) = match place.rsplit_once('@') {
         Some((user, server)) => (Some(user), server),
         None => (None, place),

@@ -1,6 +1,7 @@
 //! `lifeboat database restore`: loads a dump of a snapshot into a database.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 use std::time::Instant;
 
 use crate::base::error_kind::ErrorKind;
@@ -9,10 +10,9 @@ use crate::browse::path::SnapPath;
 use crate::browse::pipe::with_contents;
 use crate::browse::reading::Reading;
 use crate::cli::browsing::Opened;
-use crate::cli::choosing;
-use crate::cli::commands::database::args::RestoreArgs;
+use crate::cli::choosing::{self, FilterArgs};
 use crate::cli::commands::database::load::{self, Secrets};
-use crate::cli::commands::database::place::target;
+use crate::cli::commands::database::place::parse_place;
 use crate::cli::commands::database::report::{self, ActionRow};
 use crate::cli::commands::database::{available, databases_of, server};
 use crate::cli::context::Context;
@@ -26,14 +26,96 @@ use crate::repo::snapshot::Snapshot;
 use crate::system::action::Action;
 use crate::system::database::caveats;
 use crate::system::database::manifest::{self, Manifest};
-use crate::system::database::restore;
+use crate::system::database::restore::{self, Target};
 use crate::text::escape;
 
 const MANIFEST_MAX_BYTES: u64 = 64 << 20;
 
+/// The options of `database restore`.
+#[derive(Clone, Debug, clap::Args)]
+#[command(after_help = examples! {
+    "lifeboat database restore":
+        "List all dumps with their age, size and the command that restores each.",
+    "lifeboat database restore latest main --dry-run":
+        "Show every command that would load the dump `main` into its original server.",
+    "lifeboat database restore latest main --to /run/postgresql:5433 --run-as postgres":
+        "Load it into another PostgreSQL server, whose socket is in /run/postgresql.",
+    "lifeboat database restore latest main --to root@/run/mysqld/mysqld.sock":
+        "Load a dump of MariaDB as its administrator, if the user of the backup may not.",
+    "lifeboat database restore latest app --to /srv/app/restored.db": "Make a SQLite file.",
+    "lifeboat restore latest:/.lifeboat/databases/main --target dumps":
+        "Only fetch the plain dumps; manifest.json has the commands that load them.",
+})]
+pub struct RestoreArgs {
+    /// The snapshot: `latest`, `latest@HOST`, `latest~1`, a time, or the beginning of an id
+    ///
+    /// `latest` is the newest one with the dump. Without a snapshot and a name, the dumps that can be
+    /// restored are listed.
+    #[arg(value_name = "SNAP")]
+    pub snapshot: Option<String>,
+
+    #[command(flatten)]
+    pub filter: FilterArgs,
+
+    /// The dump, by its name in the job; may be left out if there is only one
+    #[arg(value_name = "NAME")]
+    pub name: Option<String>,
+
+    /// The destination: [USER@]HOST[:PORT] or [USER@]SOCKET[:PORT] of a server, or a file or directory
+    ///
+    /// By default, the database that the dump came from; a snapshot's name without a host then means
+    /// snapshots of this machine. A value with a slash is a socket for postgres, mysql and mariadb, and the
+    /// location of the files for sqlite, redis and base backups.
+    #[arg(long, value_name = "PLACE")]
+    pub to: Option<String>,
+
+    /// Only this database of a dump that contains several; may be given several times
+    #[arg(long, value_name = "DATABASE")]
+    pub only: Vec<String>,
+
+    /// Replace existing data
+    ///
+    /// The new data is loaded under another name, compared with the dump, and only then replaces the old
+    /// data. That needs space for both.
+    #[arg(long)]
+    pub replace: bool,
+
+    /// Show the commands without running them
+    #[arg(long, short = 'n')]
+    pub dry_run: bool,
+
+    /// The account that the programs run as
+    #[arg(long, value_name = "ACCOUNT")]
+    pub run_as: Option<String>,
+
+    /// The directory of the programs, if they are not in PATH
+    #[arg(long, value_name = "DIR")]
+    pub bin_dir: Option<PathBuf>,
+
+    /// Read the database user's password from the first line of a file
+    #[arg(long, value_name = "FILE", conflicts_with_all = ["password_env", "password_command"])]
+    pub password_file: Option<PathBuf>,
+
+    /// Read the password from an environment variable
+    #[arg(long, value_name = "NAME", conflicts_with = "password_command")]
+    pub password_env: Option<String>,
+
+    /// Read the password from the first line that a command prints
+    #[arg(long, value_name = "COMMAND")]
+    pub password_command: Option<String>,
+
+    /// A file in the database's own format with user and password: PGPASSFILE, or an option file of mysql
+    #[arg(long, value_name = "FILE")]
+    pub credentials_file: Option<PathBuf>,
+
+    /// The program that reads a dump of engine `command`, and its arguments
+    #[arg(last = true, value_name = "PROGRAM")]
+    pub program: Vec<String>,
+}
+
 pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
     let opened = Opened::new(context, Role::Restorer, "restoring databases")?;
-    let Some((name, dump)) = args.wanted()? else { return available::show(args, &opened, context) };
+    let Some((name, dump)) = args.wanted()? else { return available::show(&args.filter, &opened, context) };
     let (reading, wanted) = (opened.reading()?, dump.unwrap_or_default());
     let choice = (wanted, args.to.is_none());
     let snapshot = choosing::choose_dump(context, &reading, &name, &args.filter, choice)?;
@@ -80,6 +162,28 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
     let shown = report::show(context, &snapshot, (attachment, manifest.as_ref()), told, args.dry_run)?;
     let is_whole = is_whole && attachment.fault.is_none();
     Ok(if is_whole && unread.is_none() { shown } else { Outcome::Told(ErrorKind::Partial) })
+}
+
+fn target(args: &RestoreArgs, snapshot: &Snapshot, attachment: &Attachment) -> Result<Target, Failure> {
+    let mut target = Target {
+        run_as: args.run_as.clone(),
+        credentials_file: args.credentials_file.as_ref().map(|file| file.to_string_lossy().into_owned()),
+        bin_dir: args.bin_dir.as_ref().map(|dir| dir.to_string_lossy().into_owned()),
+        program: args.program.clone(),
+        databases: args.only.clone(),
+        replace: args.replace,
+        snapshot: snapshot.id.short(),
+        ..Target::default()
+    };
+    let Some(place) = &args.to else { return Ok(target) };
+    if matches!(attachment.engine.as_deref(), Some("sqlite" | "redis" | "postgres-base" | "command")) {
+        target.path = Some(place.clone());
+        return Ok(target);
+    }
+    parse_place(place, &mut target).ok_or_else(|| {
+        Failure::usage(format!("--to {place:?} is neither [USER@]HOST[:PORT] nor [USER@]SOCKET[:PORT]"))
+    })?;
+    Ok(target)
 }
 
 struct Loading<'a> {
