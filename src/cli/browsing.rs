@@ -28,7 +28,7 @@ use crate::sys::process;
 use crate::text::{escape, format};
 
 /// Maximum number of unreadable directories reported by name.
-const REASONS_TOLD: usize = 3;
+const REASONS_LISTED_MAX: usize = 3;
 
 /// An opened repository with its index, and the progress display.
 pub struct Opened<'a> {
@@ -88,10 +88,10 @@ impl<'a> Opened<'a> {
     /// The newest snapshot of each job on each host.
     pub fn newest_of_each(&self) -> Result<Vec<Snapshot>, Failure> {
         let all = FilterArgs::default();
-        let shelf = choosing::select(self.context, self.indexed.repository(), &[], &all)?;
+        let snapshot_list = choosing::select(self.context, self.indexed.repository(), &[], &all)?;
         let now = SystemClock.now();
-        shelf.wrong_dates(now).iter().for_each(|warning| self.context.output.warn(warning));
-        Ok(shelf.newest_of_each(now).into_iter().cloned().collect())
+        snapshot_list.wrong_dates(now).iter().for_each(|warning| self.context.output.warn(warning));
+        Ok(snapshot_list.newest_of_each(now).into_iter().cloned().collect())
     }
 
     /// Names another snapshot for which `has` is true; see `choosing::other`.
@@ -109,13 +109,14 @@ impl<'a> Opened<'a> {
         if unreadable.count == 0 {
             return;
         }
-        let told: Vec<&str> = unreadable.reasons.iter().take(REASONS_TOLD).map(String::as_str).collect();
-        let more = match unreadable.count - told.len() as u64 {
+        let listed: Vec<&str> =
+            unreadable.reasons.iter().take(REASONS_LISTED_MAX).map(String::as_str).collect();
+        let more = match unreadable.count - listed.len() as u64 {
             0 => String::new(),
             more => format!("; and {} more", format::count(more)),
         };
-        let told = told.join("; ");
-        self.context.read_past(&format!("skipped: {told}{more}; `lifeboat check` lists the damage"));
+        let listed = listed.join("; ");
+        self.context.read_past(&format!("skipped: {listed}{more}; `lifeboat check` lists the damage"));
     }
 }
 

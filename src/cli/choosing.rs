@@ -17,7 +17,7 @@ use crate::repo::choose::{self, Chosen, SnapshotList};
 use crate::repo::layout::host_for_key;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::visible::tell_revoked;
+use crate::repo::visible::describe_revoked;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
 use crate::sys::process;
@@ -78,7 +78,7 @@ pub fn choose(
     filter: &FilterArgs,
 ) -> Result<Snapshot, Failure> {
     let filter = filter.preferring_own(reading.repository.repository());
-    Ok(tell(context, choosing::choose(reading, name, &filter, SystemClock.now())?))
+    Ok(print_notes(context, choosing::choose(reading, name, &filter, SystemClock.now())?))
 }
 
 /// Like `choose`, for overwriting local files: a name without a host matches only this machine's snapshots.
@@ -90,7 +90,7 @@ pub fn choose_own(
 ) -> Result<Snapshot, Failure> {
     let own = own_hosts(context)?;
     let filter = filter.preferring_own(reading.repository.repository());
-    Ok(tell(context, choosing::choose_own(reading, name, &filter, &own, SystemClock.now())?))
+    Ok(print_notes(context, choosing::choose_own(reading, name, &filter, &own, SystemClock.now())?))
 }
 
 /// Resolves `name` among the snapshots with a complete dump of the database `dump` (any database if empty).
@@ -126,7 +126,7 @@ pub fn choose_dump(
         let (host, id) = (escape::text(&other.snapshot.host), other.snapshot.id.short());
         failure.also_hint(&format!("the host {host} has such a snapshot, {id}: name that host to use it"))
     };
-    Ok(tell(context, chosen.map_err(elsewhere)?))
+    Ok(print_notes(context, chosen.map_err(elsewhere)?))
 }
 
 /// The host name for this machine's backups, unless a job or an option overrides it.
@@ -153,30 +153,30 @@ pub fn select(
     names: &[SnapshotName],
     filter: &FilterArgs,
 ) -> Result<SnapshotList, Failure> {
-    let mut shelf = SnapshotList::read(repository.client(), repository.keyring())?;
+    let mut snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
     let filter = filter.preferring_own(repository);
     if names.is_empty() {
-        if let Some(damage) = shelf.damage(|host| filter.fits_host(host)) {
+        if let Some(damage) = snapshot_list.damage(|host| filter.fits_host(host)) {
             context.read_past(&damage);
         }
-        let revoked = shelf.revoked.iter().map(String::as_str).filter(|host| filter.fits_host(host));
-        if let Some(text) = tell_revoked(&revoked.collect::<Vec<_>>()) {
+        let revoked = snapshot_list.revoked.iter().map(String::as_str).filter(|host| filter.fits_host(host));
+        if let Some(text) = describe_revoked(&revoked.collect::<Vec<_>>()) {
             context.output.note(&text);
         }
-        shelf.snapshots.retain(|snapshot| filter.fits(snapshot));
-        shelf.unreadable.retain(|one| filter.fits_host(&one.host));
-        return Ok(shelf);
+        snapshot_list.snapshots.retain(|snapshot| filter.fits(snapshot));
+        snapshot_list.unreadable.retain(|one| filter.fits_host(&one.host));
+        return Ok(snapshot_list);
     }
-    let choose = |name| Ok(tell(context, shelf.choose(name, &filter, SystemClock.now())?));
+    let choose = |name| Ok(print_notes(context, snapshot_list.choose(name, &filter, SystemClock.now())?));
     let mut named: Vec<Snapshot> = names.iter().map(choose).collect::<Result<_, Failure>>()?;
     named.sort_by_key(|snapshot| (snapshot.time, snapshot.sequence, snapshot.id));
     named.dedup_by_key(|snapshot| snapshot.id);
-    shelf.snapshots = named;
-    Ok(shelf)
+    snapshot_list.snapshots = named;
+    Ok(snapshot_list)
 }
 
 /// Prints any notes and warnings about the selection, and returns the snapshot.
-fn tell(context: &Context, chosen: Chosen) -> Snapshot {
+fn print_notes(context: &Context, chosen: Chosen) -> Snapshot {
     if let Some(damage) = &chosen.damage {
         context.read_past(damage);
     }
@@ -212,13 +212,13 @@ pub fn expect_path(
     let failure = Failure::from(missing);
     let repository = reading.repository.repository();
     // If the snapshots cannot be listed, return the original error without a suggestion.
-    let Ok(shelf) = SnapshotList::read(repository.client(), repository.keyring()) else {
+    let Ok(snapshot_list) = SnapshotList::read(repository.client(), repository.keyring()) else {
         return Err(failure);
     };
-    Err(match elsewhere(reading, &shelf, snapshot, &path) {
+    Err(match elsewhere(reading, &snapshot_list, snapshot, &path) {
         None => failure,
         Some(other) => {
-            let place = format!("{}:{path}", shelf.name_of(other));
+            let place = format!("{}:{path}", snapshot_list.name_of(other));
             let words = ["lifeboat", verb, &place].into_iter().chain(options.iter().copied());
             let command = CommandLine::new(words).display();
             failure.hint(format!("{} has it: {command}", choose::describe(other)))
@@ -228,24 +228,24 @@ pub fn expect_path(
 
 /// Builds a hint that names the newest snapshot for which `has` is true.
 pub fn other(repository: &Repository, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
-    let shelf = SnapshotList::read(repository.client(), repository.keyring()).ok()?;
-    let found = shelf.snapshots.iter().rfind(|snapshot| has(snapshot))?;
-    Some(format!("{} has one; refer to it as {}", choose::describe(found), shelf.name_of(found)))
+    let snapshot_list = SnapshotList::read(repository.client(), repository.keyring()).ok()?;
+    let found = snapshot_list.snapshots.iter().rfind(|snapshot| has(snapshot))?;
+    Some(format!("{} has one; refer to it as {}", choose::describe(found), snapshot_list.name_of(found)))
 }
 
 /// Finds another snapshot that contains `path`. Tries the newest of this host's other jobs, then older
 /// snapshots of the same job, then the newest of other hosts.
 fn elsewhere<'a>(
     reading: &Reading<'_>,
-    shelf: &'a SnapshotList,
+    snapshot_list: &'a SnapshotList,
     chosen: &Snapshot,
     path: &SnapPath,
 ) -> Option<&'a Snapshot> {
     let (host, own) = (choose::host_of(chosen), choose::series(chosen));
-    let older = shelf.snapshots.iter().rev().filter(|snapshot| choose::series(snapshot) == own);
+    let older = snapshot_list.snapshots.iter().rev().filter(|snapshot| choose::series(snapshot) == own);
     let has_path =
         |snapshot: &&Snapshot| root_of(snapshot).is_ok_and(|root| look_up(reading, &root, path).is_ok());
-    let newest = shelf.newest_of_each(SystemClock.now()).into_iter();
+    let newest = snapshot_list.newest_of_each(SystemClock.now()).into_iter();
     let (here, others): (Vec<_>, Vec<_>) = newest.partition(|snapshot| choose::host_of(snapshot) == host);
     here.into_iter().chain(older.take(SEARCHED_MAX)).chain(others).find(has_path)
 }

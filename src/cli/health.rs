@@ -128,13 +128,13 @@ fn restores(state: &Path) -> Vec<Problem> {
             format!("this restore was interrupted; {} of {} steps are done", run.steps_done, run.steps);
         Problem::new(&run.name, text, run.command())
     });
-    let told = |rescue: &Rescue| {
+    let describe = |rescue: &Rescue| {
         let target = shell(&rescue.target.to_string_lossy());
         let names: String = rescue.names.iter().map(|name| format!(" {}", shell(name))).collect();
         let command = format!("lifeboat rescue{names} --target {target}");
         Problem::new("rescue", format!("the rescue to {target} was interrupted"), command)
     };
-    rescues.iter().map(told).chain(plans).collect()
+    rescues.iter().map(describe).chain(plans).collect()
 }
 
 /// Queries every configured repository, or the chosen one, for the latest backups of all hosts. A failed

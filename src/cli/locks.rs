@@ -120,7 +120,7 @@ pub fn after_backup(
                 vec![ObjectFailure { key: title(place), why: Failure::from(&error).message().to_owned() }]
             }
         };
-        tell_troubles(context, place, &troubles);
+        report_failures(context, place, &troubles);
         is_locked &= troubles.is_empty();
     }
     Ok(is_locked)
@@ -168,10 +168,10 @@ pub fn renew_keys(
 }
 
 /// Reports objects that could not be locked.
-pub fn tell_troubles(context: &Context, place: &Place, troubles: &[ObjectFailure]) {
+pub fn report_failures(context: &Context, place: &Place, troubles: &[ObjectFailure]) {
     const SHOWN: usize = 5;
-    for trouble in troubles.iter().take(SHOWN) {
-        context.output.warning(&format!("{} is not locked as it should be: {}", trouble.key, trouble.why));
+    for failure in troubles.iter().take(SHOWN) {
+        context.output.warning(&format!("{} is not locked as it should be: {}", failure.key, failure.why));
     }
     if let Some(more) = troubles.len().checked_sub(SHOWN).filter(|more| *more > 0) {
         let more = format::counted(more as u64, "more object", "more objects");

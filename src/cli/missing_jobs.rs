@@ -25,7 +25,7 @@ pub type Missing = (String, Rehearsal);
 pub fn missing(
     context: &Context,
     repository: &Repository,
-    shelf: &SnapshotList,
+    snapshot_list: &SnapshotList,
     publisher: Option<&str>,
 ) -> Result<Vec<Missing>, Failure> {
     let texts = configurations(context, repository)?;
@@ -42,7 +42,7 @@ pub fn missing(
                 settings.host.is_none() && texts.get(&other.host).is_none_or(|other| other == text)
             };
             let is_its = |one: &Snapshot| host_for_key(&one.host) == host_for_key(&host) || is_shared(one);
-            if !shelf.snapshots.iter().any(|one| one.job.as_ref() == Some(job) && is_its(one)) {
+            if !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(job) && is_its(one)) {
                 let why = match &settings.repository {
                     Some(other) => format!("no backup is here; its configuration sends it to {other}"),
                     None => NO_BACKUP.to_owned(),
@@ -59,11 +59,11 @@ pub fn missing(
 pub fn undrilled(
     context: &Context,
     repository: &Repository,
-    shelf: &SnapshotList,
+    snapshot_list: &SnapshotList,
 ) -> Result<Vec<Missing>, Failure> {
     let (settings, choice) = (context.settings()?, context.repository(None)?);
     if settings.job.is_empty() {
-        let mut missing = missing(context, repository, shelf, None)?;
+        let mut missing = missing(context, repository, snapshot_list, None)?;
         // A job that names a repository may be in another one, which has its own drill.
         missing.retain(|(_, job)| job.findings.iter().all(|finding| finding.why == NO_BACKUP));
         return Ok(missing);
@@ -72,7 +72,7 @@ pub fn undrilled(
     for (name, job) in &settings.job {
         let its = settings.repository_of(job).and_then(|name| settings.repository.get(name));
         let is_here = its.is_none_or(|its| its.url == choice.url);
-        if is_here && !shelf.snapshots.iter().any(|one| one.job.as_ref() == Some(name)) {
+        if is_here && !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(name)) {
             let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;
             let why = format!("{NO_BACKUP}; run `lifeboat backup {}`", escape::shell(name));
             missing.push((host.clone(), lacking(&host, name, &why)));

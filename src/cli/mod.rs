@@ -82,7 +82,7 @@ fn run(typed: Vec<OsString>, environment: Environment) -> u8 {
         grace(&cli.command).map(|(grace, status)| Deadline::start(context.interrupt_flag(), grace, status));
     let result = dispatch(&cli.command, &context);
     drop(deadline);
-    tell_of_stores(&context);
+    report_stores(&context);
     let status = match result {
         Ok(Outcome::Done) if context.has_read_past_damage() || context.has_lost_snapshots.get() => {
             ErrorKind::Damage.exit_status()
@@ -206,7 +206,7 @@ fn refuse(error: &clap::Error, json: bool) -> u8 {
 }
 
 /// With `--verbose`, reports retries and other statistics for remote stores.
-fn tell_of_stores(context: &Context) {
+fn report_stores(context: &Context) {
     let counts = context.counters.read();
     if context.output.verbose == 0 || counts.operations == 0 {
         return;

@@ -88,11 +88,11 @@ fn raise(context: &Context, activity: &Activity, outcome: Outcome, text: &str) -
 pub fn begun(context: &Context, activity: &Activity) {
     let told = raise(context, activity, Outcome::Started, "");
     match told {
-        Ok(Raised::Told(..)) => {
+        Ok(Raised::Queued(..)) => {
             report(context, deliver(context, START_LIMIT, ErrorKind::Interrupted.exit_status()))
         }
         Ok(_) => {}
-        Err(failure) => trouble(context, &failure),
+        Err(failure) => report_failure(context, &failure),
     }
 }
 
@@ -113,10 +113,10 @@ pub fn ended(context: &Context, activity: &Activity, result: &CommandResult) {
     let found = &activity.found;
     let (outcome, text) = match result {
         Ok(Ending::Done) => (Outcome::Ok, found.trim_end().to_owned()),
-        Ok(Ending::Told(kind)) if is_no_news(*kind) => return,
+        Ok(Ending::Told(kind)) if is_unremarkable(*kind) => return,
         Ok(Ending::Told(kind)) if found.is_empty() => (outcome_of(*kind), kind.meaning().to_owned()),
         Ok(Ending::Told(kind)) => (outcome_of(*kind), found.trim_end().to_owned()),
-        Err(failure) if is_no_news(failure.kind()) => return,
+        Err(failure) if is_unremarkable(failure.kind()) => return,
         Err(failure) => (outcome_of(failure.kind()), failure.message().to_owned()),
     };
     let exit_status = result.as_ref().map_or_else(Failure::exit_status, |ending| ending.exit_status());
@@ -172,9 +172,9 @@ pub fn note(context: &Context, activity: &Activity, outcome: Outcome, exit_statu
 /// Raises an event for a command.
 pub fn tell(context: &Context, activity: &Activity, outcome: Outcome, text: &str) {
     match raise(context, activity, outcome, text) {
-        Ok(Raised::Told(..) | Raised::Repeated(_)) => TOLD.set(true),
+        Ok(Raised::Queued(..) | Raised::Repeated(_)) => IS_REPORTED.set(true),
         Ok(Raised::Nobody) => {}
-        Err(failure) => trouble(context, &failure),
+        Err(failure) => report_failure(context, &failure),
     }
 }
 
@@ -188,13 +188,13 @@ pub fn resolve(context: &Context, activity: &Activity, notice: Option<&str>) {
         _ => Ok(Raised::Nobody),
     });
     match raised {
-        Ok(Raised::Told(..) | Raised::Repeated(_)) => TOLD.set(true),
+        Ok(Raised::Queued(..) | Raised::Repeated(_)) => IS_REPORTED.set(true),
         Ok(Raised::Nobody) => {}
-        Err(failure) => trouble(context, &failure),
+        Err(failure) => report_failure(context, &failure),
     }
 }
 
-fn is_no_news(kind: ErrorKind) -> bool {
+fn is_unremarkable(kind: ErrorKind) -> bool {
     // A user at a terminal knows about the interrupt; an unattended one, such as a timeout, is a failure.
     let by_hand = kind == ErrorKind::Interrupted && terminal::stderr_is_terminal();
     by_hand || matches!(kind, ErrorKind::Busy | ErrorKind::Waiting | ErrorKind::NotNow)
@@ -212,7 +212,7 @@ fn outcome_of(kind: ErrorKind) -> Outcome {
 
 thread_local! {
     /// True if this command raised an event, and so must wait for delivery before exiting.
-    static TOLD: Cell<bool> = const { Cell::new(false) };
+    static IS_REPORTED: Cell<bool> = const { Cell::new(false) };
 }
 
 /// Called at the end of a command with `status`: delivers all pending events, within time limits.
@@ -220,7 +220,7 @@ pub fn finish(context: &Context, status: u8) {
     if !context.has_settings() {
         return;
     }
-    let told = TOLD.replace(false);
+    let told = IS_REPORTED.replace(false);
     let Ok(notifications) = Notifications::open(context) else { return };
     let has_outbox = notifications.state.join("notify").join("outbox").is_dir();
     if notifications.directory.channels.is_empty() || !(told || has_outbox && has_due(&notifications)) {
@@ -255,7 +255,7 @@ fn deliver(context: &Context, limit: Duration, status: u8) -> Result<Delivered, 
 fn report(context: &Context, result: Result<Delivered, Failure>) {
     match result {
         Ok(delivered) => warn(context, &delivered),
-        Err(failure) => trouble(context, &failure),
+        Err(failure) => report_failure(context, &failure),
     }
 }
 
@@ -268,6 +268,6 @@ pub fn warn(context: &Context, delivered: &Delivered) {
     }
 }
 
-pub fn trouble(context: &Context, failure: &Failure) {
+pub fn report_failure(context: &Context, failure: &Failure) {
     context.output.warning(&format!("notifications cannot be sent: {}", failure.message()));
 }

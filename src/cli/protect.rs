@@ -15,7 +15,7 @@ use crate::sys::file::create_private_dir;
 use crate::sys::lock::Lock;
 use crate::sys::mounts::Mounts;
 use crate::system::freeze::{FreezeError, FreezeSpec, Frozen, freeze};
-use crate::system::volume::{self, Made, Method, System, VolumeError};
+use crate::system::volume::{self, Method, System, VolumeError, VolumeSnapshots};
 
 /// Default time limit for a freeze.
 const DEADLINE: Duration = Duration::from_secs(60);
@@ -29,7 +29,7 @@ pub struct Runners {
 
 /// A job's volume snapshots, with the lock that stops another run from removing them.
 pub struct Protection<'r> {
-    made: Option<Made<'r>>,
+    made: Option<VolumeSnapshots<'r>>,
     _lock: Option<Lock>,
 }
 
@@ -96,7 +96,7 @@ pub fn begin<'r>(
 impl Protection<'_> {
     /// Removes the volume snapshots. A failure is only a warning, because the next run cleans up.
     pub fn end(self, context: &Context) {
-        if let Some(Err(error)) = self.made.map(Made::remove) {
+        if let Some(Err(error)) = self.made.map(VolumeSnapshots::remove) {
             let failure = Failure::of(ErrorKind::Failed, &error);
             let what = failure.for_people();
             context.output.warn(&format!(

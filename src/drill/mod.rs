@@ -16,6 +16,6 @@ pub mod rehearse;
 pub mod report;
 pub mod rescue;
 pub mod rescues;
+pub mod saved;
 pub mod scratch;
-pub mod shelf;
 pub mod tool_less;

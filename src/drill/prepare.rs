@@ -202,7 +202,7 @@ pub fn name_of(snapshot: &Snapshot) -> String {
 }
 
 /// Whether `name` matches the snapshot's job, host, machine or `HOST/JOB`.
-pub fn is_meant(name: &str, snapshot: &Snapshot) -> bool {
+pub fn is_selected(name: &str, snapshot: &Snapshot) -> bool {
     snapshot.host == name
         || host_of(snapshot) == name
         || snapshot.job.as_deref() == Some(name)

@@ -36,7 +36,7 @@ const NOT_COMPARED: &str = "views, functions, triggers and privileges";
 const ONLY_COUNTED: &str = "(only its tables and row counts were compared)";
 
 /// Runs the rehearsal; an error ends the whole drill. Also returns whether all its processes have ended.
-pub fn carry_out(context: &Context<'_>, prepared: Prepared) -> Result<(Rehearsal, bool), DrillError> {
+pub fn execute(context: &Context<'_>, prepared: Prepared) -> Result<(Rehearsal, bool), DrillError> {
     let Prepared { mut rehearsal, plan } = prepared;
     rehearsal.rpo_seconds = age(&rehearsal, context.clock.now());
     let mut has_ended = true;

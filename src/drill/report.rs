@@ -223,8 +223,8 @@ pub fn junit(drill: &Drill) -> String {
             let own = one.findings.iter().filter(|finding| finding.check == check);
             let lines: Vec<String> =
                 own.map(|finding| format!("{}: {}", finding.what, finding.why)).collect();
-            let said = escape(&lines.join("\n"));
-            let _ = writeln!(text, "><failure message=\"{}\">{said}</failure></testcase>", verdict.word());
+            let details = escape(&lines.join("\n"));
+            let _ = writeln!(text, "><failure message=\"{}\">{details}</failure></testcase>", verdict.word());
         }
         let skipped = escape(&one.not_compared.join("\n"));
         let _ = writeln!(text, "<system-out>not compared:\n{skipped}</system-out>\n</testsuite>");

@@ -82,14 +82,14 @@ pub fn prepare(
         .filter(|(_, part)| !components(part, "").is_empty())
         .collect();
     let gaps = jobs.iter().flat_map(|job| job.gaps.iter().cloned()).collect();
-    let mut making = HostInput { rescue, name, root, parts, gaps, left: BTreeSet::new() };
+    let mut component_context = HostInput { rescue, name, root, parts, gaps, left: BTreeSet::new() };
     let mut found = begun.clone();
-    let mut plan = making.plan(context, &[], &[], &mut found)?;
-    let snapshots = making.parts.iter().map(|(_, part)| *part).collect();
+    let mut plan = component_context.plan(context, &[], &[], &mut found)?;
+    let snapshots = component_context.parts.iter().map(|(_, part)| *part).collect();
     let backup = unchanged::Context { reading: reading(context.indexed, context.interrupt), snapshots, root };
     let find = |plan| used::find(plan, &begun, context.scratch, &|file| backup.is_unchanged(file));
     let used = plan.as_ref().map_or_else(BTreeMap::new, find);
-    making.left = plan.as_ref().map_or_else(BTreeSet::new, |plan| used::dumps(plan, &used));
+    component_context.left = plan.as_ref().map_or_else(BTreeSet::new, |plan| used::dumps(plan, &used));
     let (mut lost, mut in_use) = plan.as_mut().map_or_else(Default::default, |plan| {
         (std::mem::take(&mut plan.forecast.lost), std::mem::take(&mut plan.forecast.in_use))
     });
@@ -105,7 +105,9 @@ pub fn prepare(
             });
             lost.extend(used.paths.into_iter().map(|path| (id, path)));
         }
-        let ids = || making.parts.iter().map(|(_, part)| part.id).chain(older.iter().map(|part| part.id));
+        let ids = || {
+            component_context.parts.iter().map(|(_, part)| part.id).chain(older.iter().map(|part| part.id))
+        };
         for (file, kept) in used {
             lost.extend(used::paths(&file, root).iter().flat_map(|path| ids().map(|id| (id, path.clone()))));
             let Some(job) = found.iter_mut().find(|one| one.name == kept.job) else { continue };
@@ -115,7 +117,7 @@ pub fn prepare(
                 None => job.leave(file),
             }
         }
-        plan = making.plan(context, &older, &lost, &mut found)?;
+        plan = component_context.plan(context, &older, &lost, &mut found)?;
     }
     Ok(Host { name: name.to_owned(), plan, jobs: found })
 }
@@ -262,7 +264,7 @@ fn built(
 /// Runs the plan of `host`, and compares each job right after it was restored. `begins` receives the dumps
 /// that are about to be loaded, whose databases do not exist yet. Returns false if a step waits for a person,
 /// so that the rescue is not over.
-pub fn carry_out(
+pub fn execute(
     context: &Context<'_>,
     host: &mut Host,
     confirmed: &[String],

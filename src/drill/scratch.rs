@@ -7,7 +7,7 @@ use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::drill::error::DrillError;
-use crate::drill::shelf;
+use crate::drill::saved;
 use crate::plan::apply::sandbox::{self, Removal};
 use crate::plan::artefact::Target;
 use crate::plan::file::model::TargetKind;
@@ -37,7 +37,7 @@ pub struct Leftover {
 impl Scratch {
     /// Removes directories of interrupted drills, and creates a new one for the drill `id` in `above`.
     pub fn create(state_dir: &Path, above: &Path, id: &str) -> Result<(Self, Vec<Leftover>), DrillError> {
-        let drills = shelf::directory(state_dir);
+        let drills = saved::directory(state_dir);
         create_private_dir(&drills)?;
         let lock = Lock::acquire(&drills.join("lock")).map_err(|error| match error {
             LockError::Busy { .. } => DrillError::Busy(error),

@@ -30,7 +30,7 @@ impl Goal {
         } else {
             (Outcome::Ok, "meets its objective again")
         };
-        let title = match self.habit.as_ref().filter(|_| *is_missed) {
+        let title = match self.recurrence.as_ref().filter(|_| *is_missed) {
             Some((host, last, limit)) => {
                 Lapse { host, name: name.trim_end_matches('/'), noun: kind, last: *last, limit: Some(*limit) }
                     .title(now)
@@ -71,7 +71,6 @@ fn drill_command(name: &str) -> String {
     }
 }
 
-/// A recurring task.
 struct RecurringTask<'a> {
     kind: &'static str,
     name: String,
@@ -101,10 +100,10 @@ impl RecurringTask<'_> {
         if let Some(failed) = self.attempt.and_then(|attempt| attempt.complaint("attempt", now)) {
             text.push_str(&format!("; {failed}"));
         }
-        let habit = Some((self.of.to_owned(), self.last, self.every?));
+        let recurrence = Some((self.of.to_owned(), self.last, self.every?));
         let RecurringTask { kind, name, host, command, .. } = self;
         let (host, due) = (host.to_owned(), Some(due));
-        Some(Goal { kind, name, host, is_missed, due, text, command, habit })
+        Some(Goal { kind, name, host, is_missed, due, text, command, recurrence })
     }
 }
 
@@ -157,7 +156,7 @@ fn recovery(job: &JobHealth, here: &str) -> Option<Goal> {
         due: None,
         text: format!("the last drill took {}; the limit is {}", span(took as i64), span(limit as i64)),
         command: drill_command(&job.job),
-        habit: None,
+        recurrence: None,
     })
 }
 
@@ -190,7 +189,7 @@ fn of_repository(
         due: None,
         text,
         command: format!("lifeboat {command} --repo {}", shell(name)),
-        habit: None,
+        recurrence: None,
     };
     let replicas = wanted.replicas.zip(repository.complete_replicas()).map(|(limit, complete)| {
         let stores = repository.replicas.as_ref().map_or(0, Vec::len).max(1) as u64;

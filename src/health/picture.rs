@@ -26,7 +26,7 @@ pub struct Goal {
     pub command: String,
     /// For recurring tasks: the host that owns the data, the last success, and its maximum age.
     #[serde(skip)]
-    pub habit: Option<(String, Option<Timestamp>, Duration)>,
+    pub recurrence: Option<(String, Option<Timestamp>, Duration)>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]

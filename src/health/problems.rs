@@ -101,7 +101,7 @@ impl Attempt {
             Outcome::Failed => "failed",
             Outcome::Ok | Outcome::Started | Outcome::Notice => return None,
         };
-        let said = self.message.lines().next().map(|line| format!(": {line}")).unwrap_or_default();
-        Some(format!("the last {noun}, {} ago, {how}{said}", ago(self.ended, now)))
+        let first_line = self.message.lines().next().map(|line| format!(": {line}")).unwrap_or_default();
+        Some(format!("the last {noun}, {} ago, {how}{first_line}", ago(self.ended, now)))
     }
 }

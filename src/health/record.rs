@@ -238,7 +238,7 @@ impl Record {
     }
 
     /// Clamps future times to `now`, as they would hide overdue runs. Returns true if any changed.
-    fn heed_clock(&mut self, now: Timestamp) -> bool {
+    fn correct_clock(&mut self, now: Timestamp) -> bool {
         let attempts = [&mut self.last, &mut self.done].into_iter().flatten();
         let times = attempts.flat_map(|attempt| [&mut attempt.began, &mut attempt.ended]);
         let read = self.read.iter_mut().map(|(_, time)| time);
@@ -337,7 +337,7 @@ impl Records {
         let loaded = self.load(kind, name);
         let is_new = loaded.is_none();
         let mut record = loaded.unwrap_or_else(|| Record::new(kind, name, now));
-        if record.heed_clock(now) || is_new {
+        if record.correct_clock(now) || is_new {
             self.save(&record)?;
         }
         Ok(record)
@@ -354,7 +354,7 @@ impl Records {
     pub fn as_of(&self, now: Timestamp) -> Vec<Record> {
         let mut records = self.list();
         for record in &mut records {
-            if record.heed_clock(now) {
+            if record.correct_clock(now) {
                 // If saving fails, the next call repeats the correction.
                 let _ = self.save(record);
             }

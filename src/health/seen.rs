@@ -136,7 +136,7 @@ mod tests {
 
     /// Hosts, and the days of their newest backups.
     fn seen(mut snapshots: Vec<Snapshot>, machine: &str) -> Vec<(String, i64)> {
-        twins::tell_apart(snapshots.iter_mut());
+        twins::distinguish(snapshots.iter_mut());
         let seen = Seen::new("main", &snapshots, 0, Some(machine), Timestamp { seconds: 1 << 40, nanos: 0 });
         seen.series.into_iter().map(|one| (one.host, one.newest.seconds / 86_400)).collect()
     }

@@ -28,9 +28,9 @@ const LANES_MAX: usize = 8;
 /// A claim older than this is considered abandoned, even if a process with its PID exists.
 const CLAIM_MAX_SECONDS: i64 = 15 * 60;
 /// The longest retry delay that a channel may request before the next channel is used instead.
-const PATIENCE: Duration = Duration::from_secs(60);
+const RETRY_DELAY_MAX: Duration = Duration::from_secs(60);
 /// Maximum consecutive retry delays granted to one channel.
-const PATIENCE_ATTEMPTS: u32 = 3;
+const RETRY_DELAYS_MAX: u32 = 3;
 /// Delays between rounds through all channels, in seconds. The last value repeats.
 const BACK_OFF: [i64; 8] = [10, 30, 60, 120, 300, 900, 1800, 3600];
 /// No attempt is started if less time than this remains.
@@ -127,7 +127,7 @@ impl Notifier<'_> {
                         State::Pending | State::Dropped => {}
                     }
                     if let Some(error) = state.error.as_ref().filter(|_| state.state != State::Delivered) {
-                        result.troubles.push(format!("{} was not notified {error}", state.whom()));
+                        result.troubles.push(format!("{} was not notified {error}", state.recipient()));
                     }
                     if state.state != State::Pending || state.due > self.now().seconds {
                         return;
@@ -356,7 +356,7 @@ impl Notifier<'_> {
                 let attempts = at.attempts;
                 let others = delivery.route.iter().skip(hop + 1).any(|hop| hop.refused.is_none());
                 match after {
-                    Some(after) if after <= PATIENCE && attempts % (PATIENCE_ATTEMPTS + 1) != 0 => {
+                    Some(after) if after <= RETRY_DELAY_MAX && attempts % (RETRY_DELAYS_MAX + 1) != 0 => {
                         delivery.due = now.seconds.saturating_add(seconds(after).max(1));
                     }
                     Some(after) if !others => {

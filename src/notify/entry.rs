@@ -131,7 +131,7 @@ impl Delivery {
     }
 
     /// The recipient's name, for display.
-    pub fn whom(&self) -> &str {
+    pub fn recipient(&self) -> &str {
         let first = || self.route.first().map_or("nobody", |hop| hop.channel.as_str());
         self.contact.as_deref().unwrap_or_else(first)
     }
@@ -238,15 +238,15 @@ impl Entry {
             self.deliveries.iter().enumerate().filter(|(other, one)| {
                 *other != index && one.action == Action::Trigger && one.step <= own.step
             });
-        let tell = |one: &Delivery| match (one.state, one.step < own.step) {
-            (State::Failed, _) => format!("{} could not be reached.\n", one.whom()),
+        let describe = |one: &Delivery| match (one.state, one.step < own.step) {
+            (State::Failed, _) => format!("{} could not be reached.\n", one.recipient()),
             (_, true) => {
-                format!("{} did not answer within {} min.\n", one.whom(), (own.made - one.made) / 60)
+                format!("{} did not answer within {} min.\n", one.recipient(), (own.made - one.made) / 60)
             }
-            (_, false) => format!("{} is notified as well.\n", one.whom()),
+            (_, false) => format!("{} is notified as well.\n", one.recipient()),
         };
-        let told: String = others.map(|(_, one)| tell(one)).collect();
-        if told.is_empty() { told } else { told + "\n" }
+        let others_text: String = others.map(|(_, one)| describe(one)).collect();
+        if others_text.is_empty() { others_text } else { others_text + "\n" }
     }
 
     /// Whether this entry reports an unresolved problem.
@@ -255,7 +255,7 @@ impl Entry {
     }
 
     /// Corrects times written while the clock was ahead, which would delay messages; true if there were any.
-    pub fn heed_clock(&mut self, now: Timestamp) -> bool {
+    pub fn correct_clock(&mut self, now: Timestamp) -> bool {
         let mut is_changed = false;
         for time in [&mut self.event.time, &mut self.last] {
             if time.seconds > now.seconds + CLOCK_TOLERANCE_SECONDS {
@@ -263,8 +263,9 @@ impl Entry {
             }
         }
         let pending = self.deliveries.iter_mut().filter(|one| one.state == State::Pending);
-        let dues =
-            pending.map(|one| &mut one.due).chain(self.ladders.iter_mut().map(|ladder| &mut ladder.due));
+        let dues = pending
+            .map(|one| &mut one.due)
+            .chain(self.ladders.iter_mut().map(|escalation_state| &mut escalation_state.due));
         for due in dues {
             if *due > now.seconds + DUE_MAX_SECONDS {
                 (*due, is_changed) = (now.seconds, true);
@@ -282,7 +283,11 @@ impl Entry {
         if !self.acknowledged.is_empty() || self.resolved.is_some() {
             return None;
         }
-        let left = self.ladders.iter().enumerate().filter(|(_, ladder)| ladder.next < ladder.steps.len());
-        left.map(|(index, ladder)| (index, ladder.due)).min_by_key(|(_, due)| *due)
+        let left = self
+            .ladders
+            .iter()
+            .enumerate()
+            .filter(|(_, escalation_state)| escalation_state.next < escalation_state.steps.len());
+        left.map(|(index, escalation_state)| (index, escalation_state.due)).min_by_key(|(_, due)| *due)
     }
 }

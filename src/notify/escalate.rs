@@ -16,7 +16,7 @@ impl Notifier<'_> {
     /// Does everything that is due: acknowledgements, escalations, deliveries, and removing old entries.
     pub fn run(&self, budget: Duration) -> Result<Delivered, NotifyError> {
         let until = self.clock.elapsed() + budget;
-        self.outbox.heed_clock(self.now())?;
+        self.outbox.correct_clock(self.now())?;
         let mut troubles = self.fetch_acks(budget / 3)?;
         self.escalate()?;
         let mut delivered = self.deliver(until.saturating_sub(self.clock.elapsed()))?;
@@ -39,11 +39,11 @@ impl Notifier<'_> {
         let now = self.now().seconds;
         let mut count = 0;
         for entry in self.outbox.list()?.entries {
-            if due_ladder(&entry, now).is_none() {
+            if due_escalation(&entry, now).is_none() {
                 continue;
             }
             self.outbox.change(&entry.event.id, |entry| {
-                while let Some(index) = due_ladder(entry, now) {
+                while let Some(index) = due_escalation(entry, now) {
                     self.step(entry, index, now);
                     count += 1;
                 }
@@ -53,13 +53,13 @@ impl Notifier<'_> {
     }
 
     fn step(&self, entry: &mut Entry, index: usize, now: i64) {
-        let ladder = &mut entry.ladders[index];
-        let step = ladder.steps[ladder.next].clone();
-        ladder.next += 1;
+        let escalation_state = &mut entry.ladders[index];
+        let step = escalation_state.steps[escalation_state.next].clone();
+        escalation_state.next += 1;
         let number = latest_step(entry) + 1;
-        let telling = RoutingKey { action: Action::Trigger, severity: entry.event.severity, now };
+        let routing_key = RoutingKey { action: Action::Trigger, severity: entry.event.severity, now };
         let mut route = Route::default();
-        step.to.iter().for_each(|name| route.add(self.directory, name, telling));
+        step.to.iter().for_each(|name| route.add(self.directory, name, routing_key));
         let due = route.deliveries.iter().map(|one| one.due).max().unwrap_or(now);
         entry.ladders[index].due = due.saturating_add(step.ack_within);
         entry.ladders.extend(route.ladders);
@@ -131,7 +131,7 @@ impl Notifier<'_> {
 }
 
 /// The escalation to advance, because its current step timed out or reached nobody.
-fn due_ladder(entry: &Entry, now: i64) -> Option<usize> {
+fn due_escalation(entry: &Entry, now: i64) -> Option<usize> {
     let (index, due) = entry.next_step()?;
     if due <= now {
         return Some(index);

@@ -34,7 +34,7 @@ pub struct Notifier<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Raised {
     /// The event was queued in the outbox for this many recipients.
-    Told(EventId, usize),
+    Queued(EventId, usize),
     /// The problem was already reported by the given event.
     Repeated(EventId),
     /// No rule applies to the event.
@@ -66,7 +66,7 @@ impl<'a> Notifier<'a> {
     /// Raises an event for the recipients in `rules`. The event is durable when this returns.
     pub fn raise(&self, event: Event, rules: &[&Rule]) -> Result<Raised, NotifyError> {
         let now = self.now().seconds;
-        self.outbox.heed_clock(self.now())?;
+        self.outbox.correct_clock(self.now())?;
         let _lock = self.outbox.lock()?;
         let entries = self.outbox.list()?.entries;
         let open = open_matters(&entries, &event.key);
@@ -102,7 +102,7 @@ impl<'a> Notifier<'a> {
     /// Whether an alert has failed for good. Monitors count only if there is no other recipient.
     fn reached_nobody(&self, entry: &Entry) -> bool {
         let (monitors, others): (Vec<_>, Vec<_>) =
-            entry.deliveries.iter().partition(|one| self.gets_all(one.whom()));
+            entry.deliveries.iter().partition(|one| self.gets_all(one.recipient()));
         let recipients = if others.is_empty() { monitors } else { others };
         entry.acknowledged.is_empty()
             && entry.next_step().is_none()
@@ -116,7 +116,7 @@ impl<'a> Notifier<'a> {
 
     /// Writes the new entry, then marks older entries for the same problem as resolved or replaced.
     fn settle(&self, mut entry: Entry, open: &[&Entry], is_told: bool) -> Result<Raised, NotifyError> {
-        let told = Raised::Told(entry.event.id.clone(), entry.deliveries.len());
+        let told = Raised::Queued(entry.event.id.clone(), entry.deliveries.len());
         let goes_on = open.first().map(|first| first.trigger.clone().unwrap_or(first.event.clone()));
         if matches!(entry.action, Action::Trigger | Action::Resolve) {
             entry.trigger = goes_on;
@@ -182,7 +182,7 @@ impl<'a> Notifier<'a> {
 
     fn apply(&self, rule: &Rule, entry: &Entry, is_told: bool, route: &mut Route) {
         let outcome = entry.event.outcome;
-        let telling = RoutingKey {
+        let routing_key = RoutingKey {
             action: if is_told { Action::Trigger } else { entry.action },
             severity: rule.severity.unwrap_or(entry.event.severity),
             now: self.now().seconds,
@@ -190,12 +190,12 @@ impl<'a> Notifier<'a> {
         let wants_it = rule.on.contains(&outcome) && !is_told && entry.event.severity >= rule.min_severity;
         for name in &rule.to {
             if wants_it || self.gets_all(name) {
-                route.add(self.directory, name, telling);
+                route.add(self.directory, name, routing_key);
             }
         }
         let escalation = rule.escalation.as_ref().and_then(|name| self.directory.escalations.get(name));
         if let Some(escalation) = escalation.filter(|_| wants_it) {
-            route.escalation(self.directory, escalation, telling);
+            route.escalation(self.directory, escalation, routing_key);
         }
     }
 
@@ -217,13 +217,13 @@ impl<'a> Notifier<'a> {
             Err(NotifyError::NoEvent(_)) => {}
             Err(error) => return Err(error),
         }
-        let telling = RoutingKey { action, severity: event.severity, now: self.now().seconds };
+        let routing_key = RoutingKey { action, severity: event.severity, now: self.now().seconds };
         let mut route = Route::default();
-        to.iter().for_each(|name| route.add(self.directory, name, telling));
+        to.iter().for_each(|name| route.add(self.directory, name, routing_key));
         if let Some(name) = escalation {
             let found = self.directory.escalations.get(name);
             let escalation = found.ok_or_else(|| NotifyError::NoEscalation(name.to_owned()))?;
-            route.escalation(self.directory, escalation, telling);
+            route.escalation(self.directory, escalation, routing_key);
         }
         let mut entry = Entry::new(event, action);
         entry.deliveries = route.deliveries;
@@ -241,12 +241,12 @@ impl<'a> Notifier<'a> {
     pub fn acknowledge(&self, id: &EventId, ack: Acknowledgement) -> Result<Entry, NotifyError> {
         let now = self.now().seconds;
         self.outbox.change(id, |entry| {
-            let said = |one: &Acknowledgement| one.by == ack.by && one.via == ack.via;
-            if entry.acknowledged.iter().any(said) {
+            let is_same = |one: &Acknowledgement| one.by == ack.by && one.via == ack.via;
+            if entry.acknowledged.iter().any(is_same) {
                 return;
             }
             if entry.acknowledged.is_empty() && entry.is_open() {
-                self.tell_services(entry, Action::Acknowledge, now);
+                self.notify_services(entry, Action::Acknowledge, now);
             }
             entry.acknowledged.push(ack);
         })
@@ -259,14 +259,14 @@ impl<'a> Notifier<'a> {
             if !entry.is_open() {
                 return;
             }
-            self.tell_services(entry, Action::Resolve, now);
+            self.notify_services(entry, Action::Resolve, now);
             entry.ladders.clear();
             entry.resolved = Some(entry.event.id.clone());
         })
     }
 
     /// Queues `action` for each incident service that accepted this event.
-    fn tell_services(&self, entry: &mut Entry, action: Action, now: i64) {
+    fn notify_services(&self, entry: &mut Entry, action: Action, now: i64) {
         let is_incident =
             |hop: &str| self.directory.channels.get(hop).is_some_and(|channel| channel.kind.has_incidents());
         let took =

@@ -119,10 +119,10 @@ impl Outbox {
     }
 
     /// Corrects times that were written while the clock was ahead.
-    pub fn heed_clock(&self, now: Timestamp) -> Result<(), NotifyError> {
+    pub fn correct_clock(&self, now: Timestamp) -> Result<(), NotifyError> {
         let _lock = self.lock()?;
         for mut entry in self.list()?.entries {
-            if entry.heed_clock(now) {
+            if entry.correct_clock(now) {
                 self.save(&entry)?;
             }
         }

@@ -36,75 +36,87 @@ pub struct Route {
 impl Route {
     /// An empty route that skips anyone who is already a recipient in `deliveries`.
     pub fn knowing(deliveries: &[Delivery]) -> Self {
-        let seen = deliveries.iter().map(|one| one.whom().to_owned()).collect();
+        let seen = deliveries.iter().map(|one| one.recipient().to_owned()).collect();
         Self { seen, ..Self::default() }
     }
 
     /// Adds the recipients that `name` refers to. An unknown name is ignored.
-    pub fn add(&mut self, directory: &Directory, name: &str, telling: RoutingKey) {
+    pub fn add(&mut self, directory: &Directory, name: &str, routing_key: RoutingKey) {
         match directory.find(name) {
-            Some(Named::Contact(contact)) => self.contact(name, contact, telling),
-            Some(Named::Channel(_)) => self.channel(name, telling),
-            Some(Named::Group(group)) if group.on_call => self.on_call(directory, group, telling),
+            Some(Named::Contact(contact)) => self.contact(name, contact, routing_key),
+            Some(Named::Channel(_)) => self.channel(name, routing_key),
+            Some(Named::Group(group)) if group.on_call => self.on_call(directory, group, routing_key),
             Some(Named::Group(group)) => {
-                group.members.iter().for_each(|member| self.add_contact(directory, member, telling));
+                group.members.iter().for_each(|member| self.add_contact(directory, member, routing_key));
             }
             None => {}
         }
     }
 
-    fn add_contact(&mut self, directory: &Directory, name: &str, telling: RoutingKey) {
+    fn add_contact(&mut self, directory: &Directory, name: &str, routing_key: RoutingKey) {
         if let Some(contact) = directory.contacts.get(name) {
-            self.contact(name, contact, telling);
+            self.contact(name, contact, routing_key);
         }
     }
 
-    fn channel(&mut self, name: &str, telling: RoutingKey) {
+    fn channel(&mut self, name: &str, routing_key: RoutingKey) {
         if self.seen.insert(name.to_owned()) {
             let channels = [name.to_owned()];
-            self.deliveries.push(Delivery::new(None, telling.action, &channels, telling.now, telling.now));
+            self.deliveries.push(Delivery::new(
+                None,
+                routing_key.action,
+                &channels,
+                routing_key.now,
+                routing_key.now,
+            ));
         }
     }
 
-    fn contact(&mut self, name: &str, contact: &Contact, telling: RoutingKey) {
+    fn contact(&mut self, name: &str, contact: &Contact, routing_key: RoutingKey) {
         if !self.seen.insert(name.to_owned()) {
             return;
         }
-        let due = not_before(&contact.quiet, contact.zone, telling.severity, telling.now);
+        let due = not_before(&contact.quiet, contact.zone, routing_key.severity, routing_key.now);
         let mut push = |channels: &[String]| {
-            self.deliveries.push(Delivery::new(Some(name), telling.action, channels, telling.now, due));
+            self.deliveries.push(Delivery::new(
+                Some(name),
+                routing_key.action,
+                channels,
+                routing_key.now,
+                due,
+            ));
         };
         if contact.all_channels { contact.channels.chunks(1).for_each(push) } else { push(&contact.channels) }
     }
 
     /// Adds the contact currently on call, with the other members as escalation steps.
-    fn on_call(&mut self, directory: &Directory, group: &Group, telling: RoutingKey) {
-        let order = call_order(group, telling.now);
+    fn on_call(&mut self, directory: &Directory, group: &Group, routing_key: RoutingKey) {
+        let order = call_order(group, routing_key.now);
         let Some((first, others)) = order.split_first() else { return };
         let before = self.deliveries.len();
-        self.add_contact(directory, first, telling);
+        self.add_contact(directory, first, routing_key);
         let ack_within = seconds(group.ack_within.unwrap_or(ACK_WITHIN));
         let steps = others.iter().map(|name| LadderStep { to: vec![name.clone()], ack_within });
-        self.ladder(steps.collect(), ack_within, before, telling);
+        self.ladder(steps.collect(), ack_within, before, routing_key);
     }
 
     /// Adds the first step of an escalation, and keeps the others for later.
-    pub fn escalation(&mut self, directory: &Directory, escalation: &Escalation, telling: RoutingKey) {
+    pub fn escalation(&mut self, directory: &Directory, escalation: &Escalation, routing_key: RoutingKey) {
         let rounds = usize::try_from(escalation.repeat).unwrap_or(0) + 1;
         let all = escalation.steps.iter().cycle().take(escalation.steps.len() * rounds);
         let mut steps = all.take(STEPS_MAX);
         let Some(first) = steps.next() else { return };
         let before = self.deliveries.len();
-        first.to.iter().for_each(|name| self.add(directory, name, telling));
+        first.to.iter().for_each(|name| self.add(directory, name, routing_key));
         let steps =
             steps.map(|step| LadderStep { to: step.to.clone(), ack_within: seconds(step.ack_within) });
-        self.ladder(steps.collect(), seconds(first.ack_within), before, telling);
+        self.ladder(steps.collect(), seconds(first.ack_within), before, routing_key);
     }
 
-    fn ladder(&mut self, steps: Vec<LadderStep>, ack_within: i64, before: usize, telling: RoutingKey) {
-        if telling.action == Action::Trigger && !steps.is_empty() {
+    fn ladder(&mut self, steps: Vec<LadderStep>, ack_within: i64, before: usize, routing_key: RoutingKey) {
+        if routing_key.action == Action::Trigger && !steps.is_empty() {
             // The acknowledgement timeout starts when quiet hours end.
-            let due = self.deliveries[before..].iter().map(|one| one.due).max().unwrap_or(telling.now);
+            let due = self.deliveries[before..].iter().map(|one| one.due).max().unwrap_or(routing_key.now);
             self.ladders.push(EscalationState { steps, next: 0, due: due.saturating_add(ack_within) });
         }
     }
@@ -140,7 +152,7 @@ mod tests {
             let one: &Delivery = one;
             one.route.iter().map(|hop| hop.channel.as_str()).collect()
         };
-        route.deliveries.iter().map(|one| (one.whom(), channels(one))).collect()
+        route.deliveries.iter().map(|one| (one.recipient(), channels(one))).collect()
     }
 
     #[test]

@@ -170,6 +170,7 @@ fn fill(template: &str, value: &mut dyn FnMut(&str) -> String) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::notify::event::Outcome;
 
     fn event() -> Event {
         let time = Timestamp { seconds: 1_767_312_000, nanos: 0 };

@@ -22,12 +22,12 @@ fn titles(receiver: &Receiver) -> Vec<String> {
 }
 
 fn entry(notifier: &Notifier<'_>, raised: &Raised) -> Entry {
-    let Raised::Told(id, _) = raised else { panic!("{raised:?}") };
+    let Raised::Queued(id, _) = raised else { panic!("{raised:?}") };
     notifier.status(id.as_str()).unwrap()
 }
 
 fn states(entry: &Entry) -> Vec<(String, State, Option<String>)> {
-    entry.deliveries.iter().map(|one| (one.whom().to_owned(), one.state, one.by.clone())).collect()
+    entry.deliveries.iter().map(|one| (one.recipient().to_owned(), one.state, one.by.clone())).collect()
 }
 
 #[test]
@@ -44,23 +44,23 @@ fn a_failure_is_told_once_and_its_end_once_to_those_who_were_told() {
         raised
     };
     assert_eq!(raise(Outcome::Ok), Raised::Nobody);
-    assert!(matches!(raise(Outcome::Failed), Raised::Told(_, 1)));
+    assert!(matches!(raise(Outcome::Failed), Raised::Queued(_, 1)));
     for _ in 0..3 {
         assert!(matches!(raise(Outcome::Failed), Raised::Repeated(_)));
     }
     // It has become worse.
-    assert!(matches!(raise(Outcome::Damage), Raised::Told(_, 1)));
+    assert!(matches!(raise(Outcome::Damage), Raised::Queued(_, 1)));
     assert!(matches!(raise(Outcome::Failed), Raised::Repeated(_)));
-    assert!(matches!(raise(Outcome::Ok), Raised::Told(_, 1)));
+    assert!(matches!(raise(Outcome::Ok), Raised::Queued(_, 1)));
     assert_eq!(raise(Outcome::Ok), Raised::Nobody);
     let told =
         ["backup home on web1: failed", "backup home on web1: damage", "Resolved: backup home on web1: ok"];
     assert_eq!(titles(&receiver), told);
     // The same matter again is a new one.
-    assert!(matches!(raise(Outcome::Failed), Raised::Told(_, 1)));
+    assert!(matches!(raise(Outcome::Failed), Raised::Queued(_, 1)));
     // A day later it is told again.
     clock.advance(24 * 3600);
-    assert!(matches!(raise(Outcome::Failed), Raised::Told(_, 1)));
+    assert!(matches!(raise(Outcome::Failed), Raised::Queued(_, 1)));
 }
 
 #[test]
@@ -169,7 +169,10 @@ fn what_was_written_while_the_clock_was_ahead_silences_nothing() {
     receiver.reply([Reply::status(204)]);
     assert_eq!(notifier.run(BUDGET).unwrap().delivered, 1);
     clock.advance(25 * 3600);
-    assert!(matches!(notifier.raise(event(&clock, Outcome::Missed), &[&rule]).unwrap(), Raised::Told(_, 1)));
+    assert!(matches!(
+        notifier.raise(event(&clock, Outcome::Missed), &[&rule]).unwrap(),
+        Raised::Queued(_, 1)
+    ));
 }
 
 #[test]
@@ -330,19 +333,19 @@ fn where_nobody_acknowledges_the_next_is_told_until_somebody_does() {
     let receiver = Receiver::start([Reply::status(200)]);
     let directory = directory_with(hook(&receiver.url("/")), hook(&receiver.url("/")));
     escalating(&directory, |notifier, clock, entry| {
-        let whom = || -> Vec<String> {
+        let recipient = || -> Vec<String> {
             let entry = notifier.status(entry.event.id.as_str()).unwrap();
-            entry.deliveries.iter().map(|one| one.whom().to_owned()).collect()
+            entry.deliveries.iter().map(|one| one.recipient().to_owned()).collect()
         };
         for (seconds, expected) in [(299, 1), (1, 2), (599, 2), (1, 3), (299, 3), (1, 4)] {
             clock.advance(seconds);
             notifier.run(BUDGET).unwrap();
-            assert_eq!(whom().len(), expected, "{:?}", whom());
+            assert_eq!(recipient().len(), expected, "{:?}", recipient());
         }
-        assert_eq!(whom(), ["anna", "ben", "anna", "ben"]);
+        assert_eq!(recipient(), ["anna", "ben", "anna", "ben"]);
         clock.advance(100_000);
         notifier.run(BUDGET).unwrap();
-        assert_eq!(whom().len(), 4);
+        assert_eq!(recipient().len(), 4);
     });
     escalating(&directory, |notifier, clock, entry| {
         assert!(!notifier.acknowledge_with(&entry.event.id, "guessed", None, "link").unwrap());
@@ -361,7 +364,7 @@ fn where_nobody_can_be_reached_the_next_is_told_at_once() {
     directory.contacts.get_mut("anna").unwrap().channels = vec!["hook".into()];
     escalating(&directory, |_, _, entry| {
         let told: BTreeMap<String, State> =
-            entry.deliveries.iter().map(|one| (one.whom().to_owned(), one.state)).collect();
+            entry.deliveries.iter().map(|one| (one.recipient().to_owned(), one.state)).collect();
         assert_eq!(told["ben"], State::Delivered, "{told:?}");
     });
 }
@@ -503,7 +506,7 @@ fn an_on_call_group_in_a_later_step_escalates_through_its_members() {
             clock.advance(600);
             notifier.run(BUDGET).unwrap();
             let last = notifier.status(entry.event.id.as_str()).unwrap().deliveries.pop().unwrap();
-            assert_eq!((last.whom(), last.step), expected);
+            assert_eq!((last.recipient(), last.step), expected);
         }
     });
 }

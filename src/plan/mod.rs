@@ -21,5 +21,5 @@ pub mod forecast;
 pub mod init;
 pub mod predict;
 pub mod probe;
-pub mod shelf;
+pub mod saved;
 pub mod verify;

@@ -74,7 +74,7 @@ pub fn find_step(state: &RunState, name: &str) -> Option<String> {
     if state.steps.contains_key(name) {
         return Some(name.to_owned());
     }
-    let is_meant = |path: &&String| {
+    let is_selected = |path: &&String| {
         let last = path.rsplit('/').next().unwrap_or_default();
         last == name || last.split('@').next() == Some(name)
     };
@@ -83,7 +83,7 @@ pub fn find_step(state: &RunState, name: &str) -> Option<String> {
             matches!(step.progress, Progress::Waiting | Progress::InDoubt | Progress::Ended(_))
         })
     };
-    let mut meant = state.order.iter().filter(is_meant).filter(is_open);
+    let mut meant = state.order.iter().filter(is_selected).filter(is_open);
     match (meant.next(), meant.next()) {
         (Some(path), None) => Some(path.clone()),
         _ => None,

@@ -323,12 +323,12 @@ mod tests {
         }
 
         /// One that takes the repository for empty, as after an answer that was lost.
-        fn courier(&self) -> JournalSync {
+        fn journal_sync(&self) -> JournalSync {
             let archive = self.archive(Role::Maintainer, "here");
-            let mut courier =
+            let mut journal_sync =
                 JournalSync::new(archive, "r-1", &self.runs.journal("r-1"), &self.runs.inbox("r-1"));
-            courier.copied = Some(0);
-            courier
+            journal_sync.copied = Some(0);
+            journal_sync
         }
 
         fn go_on(&mut self) {
@@ -359,7 +359,7 @@ mod tests {
         let mut fixture = fixture();
         fixture.put(&fixture.archive(Role::Maintainer, "here"), 0, fixture.lines());
         fixture.go_on();
-        assert_eq!(fixture.courier().copy(TIME).unwrap(), 2);
+        assert_eq!(fixture.journal_sync().copy(TIME).unwrap(), 2);
         let archive = fixture.archive(Role::Maintainer, "here");
         assert_eq!(archive.fetch_journal("r-1").unwrap().lines, fixture.own());
     }
@@ -370,21 +370,21 @@ mod tests {
         let writer = fixture.archive(Role::Writer, "web1");
         let maintainer = fixture.archive(Role::Maintainer, "here");
         fixture.put(&writer, 0, vec!["{}".into()]);
-        let error = fixture.courier().copy(TIME).unwrap_err();
+        let error = fixture.journal_sync().copy(TIME).unwrap_err();
         assert!(matches!(error, EvidenceError::Signer { .. }), "{error}");
         let error = maintainer.fetch_journal("r-1").unwrap_err();
         assert!(matches!(error, EvidenceError::NotFound { .. }), "{error}");
 
         fixture = self::fixture();
-        let (writer, mut courier) = (fixture.archive(Role::Writer, "web1"), fixture.courier());
-        courier.copy(TIME).unwrap();
+        let (writer, mut journal_sync) = (fixture.archive(Role::Writer, "web1"), fixture.journal_sync());
+        journal_sync.copy(TIME).unwrap();
         fixture.put(&writer, 1, vec!["{}".into()]);
         let read = fixture.archive(Role::Maintainer, "here").fetch_journal("r-1").unwrap();
         assert_eq!((read.lines, read.signer.role), (fixture.own(), Role::Maintainer));
         assert!(read.ignored[0].contains("only a maintainer"), "{:?}", read.ignored);
         fixture.go_on();
-        courier.copied = None;
-        let error = courier.copy(TIME).unwrap_err();
+        journal_sync.copied = None;
+        let error = journal_sync.copy(TIME).unwrap_err();
         assert!(matches!(error, EvidenceError::Signer { .. }), "{error}");
     }
 
@@ -392,10 +392,10 @@ mod tests {
     fn rubbish_hides_no_journal_and_is_told_of_and_a_lost_part_is_found() {
         let mut fixture = fixture();
         let archive = fixture.archive(Role::Maintainer, "there");
-        let mut courier = fixture.courier();
-        courier.copy(TIME).unwrap();
+        let mut journal_sync = fixture.journal_sync();
+        journal_sync.copy(TIME).unwrap();
         fixture.go_on();
-        courier.copy(TIME).unwrap();
+        journal_sync.copy(TIME).unwrap();
         fixture.client.create(&key("journal-99999999"), "rubbish".into()).unwrap();
         let read = archive.fetch_journal("r-1").unwrap();
         assert_eq!((read.lines, read.ignored.len()), (fixture.own(), 1));
@@ -417,9 +417,9 @@ mod tests {
         keeper.put(&key("answer-0000000000000001"), Audience::Keepers, TIME, &"x").unwrap();
         let answer = Answer::new("a", OperatorAction::Ack, "ann", "command", TIME);
         writer.answer("r-1", &answer).unwrap();
-        let mut courier = fixture.courier();
-        courier.archive = writer;
-        let error = courier.collect().unwrap_err();
+        let mut journal_sync = fixture.journal_sync();
+        journal_sync.archive = writer;
+        let error = journal_sync.collect().unwrap_err();
         assert!(error.to_string().contains("maintainer"), "{error}");
         let brought = fixture.runs.inbox("r-1").join(format!("{}.json", answer.id));
         assert!(brought.exists(), "{}", brought.display());
@@ -433,9 +433,9 @@ mod tests {
         lines.push("another".into());
         fixture.put(&there, 0, lines);
         for copied in [Some(0), None] {
-            let mut courier = fixture.courier();
-            courier.copied = copied;
-            let error = courier.copy(TIME).unwrap_err();
+            let mut journal_sync = fixture.journal_sync();
+            journal_sync.copied = copied;
+            let error = journal_sync.copy(TIME).unwrap_err();
             assert!(matches!(error, EvidenceError::Taken { .. }), "{error}");
         }
     }
@@ -452,11 +452,11 @@ mod tests {
             released: false,
         };
         archive.claim("r", &claim("here"), false, TIME).unwrap();
-        let error = fixture.courier().copy(TIME).unwrap_err();
+        let error = fixture.journal_sync().copy(TIME).unwrap_err();
         assert!(matches!(error, EvidenceError::Damaged { .. }), "{error}");
         // The same identity, on another machine.
         archive.claim("r", &claim("there"), true, TIME).unwrap();
-        let error = fixture.courier().copy(TIME).unwrap_err();
+        let error = fixture.journal_sync().copy(TIME).unwrap_err();
         assert!(matches!(error, EvidenceError::Taken { .. }), "{error}");
     }
 
@@ -471,8 +471,8 @@ mod tests {
         }
         answer.id = "good".into();
         writer.answer("r-1", &answer).unwrap();
-        let mut courier = fixture.courier();
-        assert_eq!((courier.collect().unwrap(), courier.collect().unwrap()), (1, 0));
+        let mut journal_sync = fixture.journal_sync();
+        assert_eq!((journal_sync.collect().unwrap(), journal_sync.collect().unwrap()), (1, 0));
         let inbox = fixture.runs.inbox("r-1");
         let names = |dir: &std::path::Path| {
             let entries = std::fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().file_name());

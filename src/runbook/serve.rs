@@ -218,10 +218,10 @@ fn evidence(state: &RunState) -> String {
     let item = |step: &StepState| {
         let by = step.by.as_ref().map(|by| format!(" ({by})")).unwrap_or_default();
         let answers = step.asked.iter().flat_map(|asked| &asked.answers);
-        let said = answers.flat_map(|answer| [answer.value.as_deref(), answer.note.as_deref()]).flatten();
+        let texts = answers.flat_map(|answer| [answer.value.as_deref(), answer.note.as_deref()]).flatten();
         let summary =
             step.output["summary"].as_str().filter(|_| step.kind == "rescue" || step.kind == "drill");
-        let lines: Vec<String> = said.chain(summary).map(html).collect();
+        let lines: Vec<String> = texts.chain(summary).map(html).collect();
         format!(
             "<p><b>{}</b>: {}{}<br>{}</p>",
             html(&step.title),

@@ -125,17 +125,17 @@ impl SystemState {
     }
 
     /// Parses a document. `whence` names its source in error messages.
-    pub fn from_json(bytes: &[u8], whence: &str) -> Result<Self, ModelError> {
-        let whence = || whence.to_owned();
+    pub fn from_json(bytes: &[u8], origin: &str) -> Result<Self, ModelError> {
+        let origin = || origin.to_owned();
         if bytes.len() as u64 > limits::SYSTEM_STATE_MAX_BYTES {
-            return Err(ModelError::TooLarge { whence: whence(), bytes: bytes.len() as u64 });
+            return Err(ModelError::TooLarge { origin: origin(), bytes: bytes.len() as u64 });
         }
         let schema: Schema = serde_json::from_slice(bytes)
-            .map_err(|source| ModelError::Decode { whence: whence(), source })?;
+            .map_err(|source| ModelError::Decode { origin: origin(), source })?;
         if schema.schema != SCHEMA {
-            return Err(ModelError::Schema { whence: whence(), found: schema.schema });
+            return Err(ModelError::Schema { origin: origin(), found: schema.schema });
         }
-        serde_json::from_slice(bytes).map_err(|source| ModelError::Decode { whence: whence(), source })
+        serde_json::from_slice(bytes).map_err(|source| ModelError::Decode { origin: origin(), source })
     }
 
     pub fn redact(&mut self) {
@@ -156,7 +156,7 @@ struct Schema {
 
 /// Recursively removes fields that are null or empty, innermost first. List items are never removed.
 fn leave_out_empty(value: &mut Value) {
-    let says_nothing = |value: &Value| match value {
+    let is_blank = |value: &Value| match value {
         Value::Null => true,
         Value::String(text) => text.is_empty(),
         Value::Array(items) => items.is_empty(),
@@ -167,7 +167,7 @@ fn leave_out_empty(value: &mut Value) {
         Value::Array(items) => items.iter_mut().for_each(leave_out_empty),
         Value::Object(fields) => {
             fields.values_mut().for_each(leave_out_empty);
-            fields.retain(|_, value| !says_nothing(value));
+            fields.retain(|_, value| !is_blank(value));
         }
         _ => {}
     }
@@ -176,18 +176,18 @@ fn leave_out_empty(value: &mut Value) {
 #[derive(Debug, thiserror::Error)]
 pub enum ModelError {
     /// The document is not valid JSON, or does not match the schema.
-    #[error("{whence} does not contain a machine's state")]
+    #[error("{origin} does not contain a machine's state")]
     Decode {
-        whence: String,
+        origin: String,
         #[source]
         source: serde_json::Error,
     },
     #[error(
-        "{whence} has the schema {found:?}, not {SCHEMA:?}: it is something else, or from a newer lifeboat"
+        "{origin} has the schema {found:?}, not {SCHEMA:?}: it is something else, or from a newer lifeboat"
     )]
-    Schema { whence: String, found: String },
-    #[error("{whence} has {bytes} bytes, which exceeds the limit for a machine's state")]
-    TooLarge { whence: String, bytes: u64 },
+    Schema { origin: String, found: String },
+    #[error("{origin} has {bytes} bytes, which exceeds the limit for a machine's state")]
+    TooLarge { origin: String, bytes: u64 },
     #[error("the machine's state cannot be written as JSON")]
     Encode(#[source] serde_json::Error),
 }

@@ -16,7 +16,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Event;
 use crate::base::role::Role;
 use crate::base::time::{Clock as _, Timestamp};
-use crate::cli::commands::backup::report::{dry_run, tell};
+use crate::cli::commands::backup::report::{dry_run, print_result};
 use crate::cli::commands::backup::task::{Task, chosen, system_contributor, task};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Deadline, Failure, Outcome};
@@ -314,14 +314,14 @@ fn run_one(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResul
     };
     if let Some(activity) = &mut activity {
         (activity.figures, activity.found) = (figures, found);
-        tell_suspicion(context, activity);
+        raise_suspicion(context, activity);
         notifying::ended(context, activity, &result);
     }
     result
 }
 
 /// Raises an alarm on unusually many changes or deletions, as caused by ransomware or an unmounted disk.
-fn tell_suspicion(context: &Context, activity: &mut Activity) {
+fn raise_suspicion(context: &Context, activity: &mut Activity) {
     // Ad hoc backups often have different sources, so only jobs are compared.
     let before = activity.job.as_ref().and_then(|_| activity.record(context));
     let Some(text) = before.and_then(|before| suspicion(&before, &activity.figures)) else { return };
@@ -397,7 +397,7 @@ fn back_up(
     }
     replicas::warn(context, &client, state.as_ref());
     let is_locked = locks::after_backup(context, job, &client, &report)?;
-    tell(context, &task, &report, state.as_ref())?;
+    print_result(context, &task, &report, state.as_ref())?;
     let outcome = match report.faults {
         0 if !is_locked => Outcome::Told(ErrorKind::Objective),
         0 => replicas::outcome(state.as_ref()),

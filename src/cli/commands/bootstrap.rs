@@ -78,14 +78,14 @@ pub fn bring_back(args: &Args, kit: Option<&Path>, context: &Context) -> Command
         }
     }
     let missing = next::missing(&mut settings.clone());
-    let shelf = choosing::select(context, &repository, &[], &FilterArgs::default())?;
+    let snapshot_list = choosing::select(context, &repository, &[], &FilterArgs::default())?;
     let options = opening_options(args.url.as_deref(), &context.global);
     if let Some(host) = &host {
-        let lacking = missing_jobs::missing(context, &repository, &shelf, Some(host))?;
+        let lacking = missing_jobs::missing(context, &repository, &snapshot_list, Some(host))?;
         let findings = lacking.into_iter().flat_map(|(_, job)| job.findings);
         problems.extend(findings.map(|finding| format!("{}: {}", finding.what, finding.why)));
     }
-    let (next, others) = next::commands(&shelf, host.as_deref(), &settings, &options);
+    let (next, others) = next::commands(&snapshot_list, host.as_deref(), &settings, &options);
     let document = object! {
         schema: "lifeboat.bootstrap/1",
         location: repository.client().location(),

@@ -206,7 +206,7 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
         context.output.document(&Document { report: &report, replicas: comparison.as_ref() })?;
     } else {
         let away: Vec<&str> = away.iter().map(|one| one.name.as_str()).collect();
-        show::tell(context, &report, &away)?;
+        show::print_result(context, &report, &away)?;
         context.output.text(&comparison.as_ref().map(status::told).unwrap_or_default())?;
     }
     let compared = match comparison.as_ref().map_or(Outcome::Done, status::outcome) {

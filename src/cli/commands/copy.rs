@@ -140,7 +140,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         snapshots: &rows,
     };
     if !context.output.json {
-        tell(context, &document)?;
+        print_result(context, &document)?;
     } else if result.is_ok() {
         context.output.document(&document)?;
     }
@@ -225,7 +225,7 @@ fn copy_each(
     Ok(())
 }
 
-fn tell(context: &Context, document: &Document<'_>) -> CommandResult {
+fn print_result(context: &Context, document: &Document<'_>) -> CommandResult {
     let mut text = String::new();
     let (mut copied, mut present) = (0, 0);
     for Row { fate, name, .. } in document.snapshots {

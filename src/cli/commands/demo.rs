@@ -276,7 +276,7 @@ impl Demo<'_> {
             self.captured(&arguments)?
         } else {
             let mut invocation = self.invocation(&arguments);
-            invocation.is_in_sight = true;
+            invocation.inherits_output = true;
             let finished = invocation.run(Input::Nothing, Some(self.interrupt))?;
             self.expect_success(&arguments, finished.ending)?;
             Value::Null

@@ -159,8 +159,8 @@ fn push(url: &str, text: String, context: &Context) -> Result<(), Failure> {
     if answer.is_success() {
         return Ok(());
     }
-    let said = format!("the Pushgateway answered {}: {}", answer.status, answer.text().trim());
-    Err(Failure::new(ErrorKind::Failed, said))
+    let message = format!("the Pushgateway answered {}: {}", answer.status, answer.text().trim());
+    Err(Failure::new(ErrorKind::Failed, message))
 }
 
 fn nagios(args: &NagiosArgs, context: &Context) -> CommandResult {

@@ -289,7 +289,7 @@ pub fn send(args: &SendArgs, context: &Context) -> CommandResult {
     let raised = notifier.raise(event, &[&rule])?;
     let done = notifier.run(notifications.directory.wait)?;
     let id = match &raised {
-        Raised::Told(id, _) | Raised::Repeated(id) => id,
+        Raised::Queued(id, _) | Raised::Repeated(id) => id,
         Raised::Nobody => return Err(Failure::usage("there is nobody to notify: the group is empty")),
     };
     let entry = notifier.status(id.as_str())?;

@@ -72,7 +72,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         Some(to) => Some(copy(args, context, &choice, &places, to)?),
         None => None,
     };
-    tell(context, time, &places, &compared, &applied, copied.as_ref().zip(args.to.as_ref()))?;
+    print_result(context, time, &places, &compared, &applied, copied.as_ref().zip(args.to.as_ref()))?;
     let failed = applied.iter().any(|done| !done.troubles.is_empty())
         || copied.is_some_and(|copied| !copied.troubles.is_empty());
     Ok(if failed { Outcome::Told(ErrorKind::Failed) } else { Outcome::Done })
@@ -201,7 +201,7 @@ fn copy(
     Ok(copy::copy(&past, &target, &locking)?)
 }
 
-fn tell(
+fn print_result(
     context: &Context,
     time: Timestamp,
     places: &[Place],
@@ -225,9 +225,9 @@ fn tell(
         return context.output.document(&object! { schema, as_of, stores: rows.collect::<Vec<_>>(), copied });
     }
     for (at, (place, comparison)) in places.iter().zip(compared).enumerate() {
-        context.output.text(&told(context, place, time, comparison))?;
+        context.output.text(&describe_comparison(context, place, time, comparison))?;
         if let Some(done) = applied.get(at) {
-            context.output.text(&told_applied(done))?;
+            context.output.text(&describe_applied(done))?;
         } else if copied.is_none() && comparison.has_losses() {
             context.output.text("    --apply brings it back; restore --as-of reads it as it was\n")?;
         }
@@ -237,7 +237,7 @@ fn tell(
         let (size, present) = (format::size(copied.bytes), format::count(copied.present));
         let mut text =
             format!("{}: {objects} copied ({size}), {present} already present\n", escape::text(to));
-        text.push_str(&told_troubles(&copied.troubles));
+        text.push_str(&describe_failures(&copied.troubles));
         context.output.text(&text)?;
     }
     Ok(Outcome::Done)
@@ -274,7 +274,7 @@ fn row<'a>(place: &'a Place, comparison: &'a Comparison, done: Option<&Recovered
     }
 }
 
-fn told(context: &Context, place: &Place, time: Timestamp, comparison: &Comparison) -> String {
+fn describe_comparison(context: &Context, place: &Place, time: Timestamp, comparison: &Comparison) -> String {
     let mut text = format!(
         "{} at {}: {} in {} ({})\n",
         escape::text(&locks::title(place)),
@@ -311,7 +311,7 @@ fn told(context: &Context, place: &Place, time: Timestamp, comparison: &Comparis
     text
 }
 
-fn told_applied(done: &Recovered) -> String {
+fn describe_applied(done: &Recovered) -> String {
     let mut text = format!(
         "    brought back: {} by removing markers, {} by writing them again ({})\n",
         format::count(done.unhidden),
@@ -322,17 +322,17 @@ fn told_applied(done: &Recovered) -> String {
         let key = escape::text(key.as_str());
         text.push_str(&format!("    left out: {key}, a key slot that was removed; --keys brings it back\n"));
     }
-    text.push_str(&told_troubles(&done.troubles));
+    text.push_str(&describe_failures(&done.troubles));
     text
 }
 
-fn told_troubles(troubles: &[ObjectFailure]) -> String {
+fn describe_failures(troubles: &[ObjectFailure]) -> String {
     let mut text = String::new();
-    for trouble in troubles.iter().take(SHOWN) {
+    for failure in troubles.iter().take(SHOWN) {
         text.push_str(&format!(
             "    FAILED {}: {}\n",
-            escape::text(&trouble.key),
-            escape::text(&trouble.why)
+            escape::text(&failure.key),
+            escape::text(&failure.why)
         ));
     }
     if let Some(more) = troubles.len().checked_sub(SHOWN).filter(|more| *more > 0) {

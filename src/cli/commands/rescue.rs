@@ -4,8 +4,8 @@
 
 mod again;
 mod ask;
-mod carry;
 mod damaged;
+mod hosts;
 mod room;
 mod show;
 
@@ -90,7 +90,10 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let activity = Activity::of_repository("restore", &choice);
     match rescue(args, context) {
         Ok(Some(drill)) => {
-            drill.rehearsals.iter().for_each(|one| finish::tell(one, &drill.id, &activity, context));
+            drill
+                .rehearsals
+                .iter()
+                .for_each(|one| finish::record_and_notify(one, &drill.id, &activity, context));
             Ok(drill.result.kind().map_or(Outcome::Done, Outcome::Told))
         }
         Ok(None) => Ok(Outcome::Done),
@@ -106,25 +109,25 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
     context.interrupt()?;
     let state_dir = context.state_dir()?;
-    let _lock = carry::lock(&state_dir)?;
+    let _lock = hosts::lock(&state_dir)?;
     let repository = opening::repository(context, None, Role::Restorer)?;
     repository.keyring().need(Role::Restorer, "restoring files")?;
-    let is_meant = |names: &[String], target: &PathBuf| {
+    let is_selected = |names: &[String], target: &PathBuf| {
         (args.names.is_empty() || args.names == names)
             && args.target.as_ref().is_none_or(|wanted| absolute(wanted) == *target)
     };
     let mut open = unfinished(&state_dir);
-    open.retain(|rescue| is_meant(&rescue.names, &rescue.target));
+    open.retain(|rescue| is_selected(&rescue.names, &rescue.target));
     if args.restart && !args.dry_run {
         open.drain(..).try_for_each(|rescue| {
-            carry::end_session(&rescue, &state_dir)?;
+            hosts::end_session(&rescue, &state_dir)?;
             Ok::<_, Failure>(rescue.remove(&state_dir)?)
         })?;
     }
     let begun = open.pop().filter(|_| !args.restart);
     let mut asked = ask::ask(args, begun.as_ref(), context, &repository)?;
     let is_new = begun.is_none();
-    let mut rescue = begun.unwrap_or_else(|| carry::begin(&asked));
+    let mut rescue = begun.unwrap_or_else(|| hosts::begin(&asked));
     if !is_new {
         let (began, target) = (format::timestamp(rescue.began), escape::path(&rescue.target));
         context.output.note(&format!(
@@ -133,10 +136,10 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
         ));
     }
     if !args.dry_run {
-        carry::end_session(&rescue, &state_dir)?;
+        hosts::end_session(&rescue, &state_dir)?;
     }
     let indexed = repository.load_index()?;
-    let hosts = carry::prepare(&mut asked, &mut rescue, context, &indexed)?;
+    let hosts = hosts::prepare(&mut asked, &mut rescue, context, &indexed)?;
     if args.dry_run {
         context.output.note("nothing was done");
         return Ok(None);
@@ -149,14 +152,14 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
     let is_configured =
         context.settings()?.repository.values().any(|one| Path::new(&one.url) == Path::new(&url));
     let confirmed: Vec<String> = args.confirm.iter().cloned().collect();
-    let mut drill = carry::carry_out(&mut rescue, (hosts, is_new), &confirmed, context, &indexed)?;
-    drill.rehearsals.iter_mut().for_each(|job| show::annotate(job, &asked.shelf));
+    let mut drill = hosts::execute(&mut rescue, (hosts, is_new), &confirmed, context, &indexed)?;
+    drill.rehearsals.iter_mut().for_each(|job| show::annotate(job, &asked.snapshot_list));
     drill.conclude(&operator(None), SystemClock.now());
     finish::keep(&mut drill, indexed.repository(), &state_dir, context)?;
     rescue.remove(&state_dir)?;
     if is_configured && asked.target == Path::new("/") {
         bootstrap::keep_address(&url, context)?;
     }
-    show::next(&drill, &asked.shelf, context, &indexed)?;
+    show::next(&drill, &asked.snapshot_list, context, &indexed)?;
     Ok(Some(drill))
 }

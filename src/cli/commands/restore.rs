@@ -261,7 +261,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     let progress = context.output.progress();
     let mut planned = plan(&source, &origin, &options, &progress, interrupt)?;
     let client = indexed.repository().client();
-    let is_doubtful = planned.grants_power() && !options.untrusted.is_any() && !args.trust.trusted;
+    let is_doubtful = planned.grants_privileges() && !options.untrusted.is_any() && !args.trust.trusted;
     if is_doubtful && !author::is_known(client, indexed.repository().keyring(), &snapshot) {
         context.output.warn(
             "the repository no longer has the key that signed this snapshot: devices, setuid and \
@@ -287,7 +287,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     let summary = result?;
     let state = client.store().replicas().map(|replicas| replicas.set().state());
     replicas::warn(context, client, state.as_ref());
-    report::tell(context, &summary, state.as_ref())?;
+    report::print_result(context, &summary, state.as_ref())?;
     let mixed = begun::end(&begun, args, context)?;
     Ok(summary.kind().or(mixed).map_or(Outcome::Done, Outcome::Told))
 }

@@ -131,7 +131,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     if context.output.json && result.is_ok() {
         context.output.document(&document)?;
     } else if !context.output.json {
-        tell(context, &document)?;
+        print_result(context, &document)?;
     }
     let links = result?;
     for path in links.iter().take(SHOWN) {
@@ -183,7 +183,7 @@ fn rewrite_each(
     Ok(())
 }
 
-fn tell(context: &Context, document: &Document) -> CommandResult {
+fn print_result(context: &Context, document: &Document) -> CommandResult {
     let mut text = String::new();
     for row in &document.snapshots {
         if let Some(why) = &row.fault {

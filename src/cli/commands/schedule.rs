@@ -123,7 +123,7 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
 }
 
 /// Whether `name` selects the task: by its own name, or by the job that it backs up.
-fn is_meant(name: &str, task: &str) -> bool {
+fn is_selected(name: &str, task: &str) -> bool {
     name == task || format!("backup-{}", plain(name)) == task
 }
 
@@ -136,12 +136,13 @@ fn chosen(args: &PlaceArgs, context: &Context) -> Result<Vec<(Task, bool)>, Fail
              with `lifeboat schedule remove`",
         ));
     }
-    if let Some(name) = args.names.iter().find(|name| !tasks.iter().any(|task| is_meant(name, &task.name))) {
+    if let Some(name) = args.names.iter().find(|name| !tasks.iter().any(|task| is_selected(name, &task.name)))
+    {
         return Err(Failure::usage(format!("nothing called {name} is scheduled"))
             .hint("`lifeboat schedule list` shows the scheduled tasks"));
     }
     let is_chosen =
-        |task: &Task| args.names.is_empty() || args.names.iter().any(|name| is_meant(name, &task.name));
+        |task: &Task| args.names.is_empty() || args.names.iter().any(|name| is_selected(name, &task.name));
     Ok(tasks.into_iter().map(|task| (task.clone(), is_chosen(&task))).collect())
 }
 

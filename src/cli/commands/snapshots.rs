@@ -13,7 +13,7 @@ use crate::cli::{opening, replicas};
 use crate::drill::due::last;
 use crate::drill::prepare::{name_of, plan_text};
 use crate::drill::record::{Drill, Rehearsal, Verdict};
-use crate::drill::shelf;
+use crate::drill::saved;
 use crate::repo::choose::name::SnapshotName;
 use crate::repo::choose::{host_of, series};
 use crate::repo::snapshot::Snapshot;
@@ -76,7 +76,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         context.output.note("no snapshots");
         return Ok(Outcome::Done);
     }
-    let drills = context.state_dir().map(|state| shelf::all(&state)).unwrap_or_default();
+    let drills = context.state_dir().map(|state| saved::all(&state)).unwrap_or_default();
     let due = if args.snapshots.is_empty() { due(context, &drills, &chosen) } else { Vec::new() };
     context.output.table(&table(chosen, &drills))?;
     if !due.is_empty() {

@@ -86,7 +86,7 @@ fn value(state: &SystemState) -> Result<Value, Failure> {
     state.to_value().map_err(Failure::from)
 }
 
-fn tell(report: &Report, format: Format, context: &Context) -> CommandResult {
+fn print_result(report: &Report, format: Format, context: &Context) -> CommandResult {
     match format {
         Format::Text => context.output.text(&report.text(context.output.width, context.output.style)),
         Format::Html => context.output.text(&report.html()),
@@ -120,7 +120,7 @@ pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
     }
     let title = format!("{}: the state of {}", what, system_report::name(&state));
     let report = system_report::report(&state, title, &args.section);
-    tell(&report, args.format, context)
+    print_result(&report, args.format, context)
 }
 
 /// The document with only the chosen sections, and the fields that identify it.

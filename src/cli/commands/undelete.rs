@@ -82,7 +82,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let of = |answer| {
         chosen.iter().filter(|one| now.judge_return(one) == answer).map(|one| one.id).collect::<Vec<_>>()
     };
-    match tell(context, [&of(Return::Back), &of(Return::Undecided), &of(Return::TooLate)])? {
+    match print_result(context, [&of(Return::Back), &of(Return::Undecided), &of(Return::TooLate)])? {
         Outcome::Done => Ok(replicas::ended(context, client)),
         told => Ok(told),
     }
@@ -103,7 +103,7 @@ fn list(context: &Context, forgotten: Vec<&Snapshot>) -> CommandResult {
     context.output.table(&table)
 }
 
-fn tell(context: &Context, all: [&[SnapshotId]; 3]) -> CommandResult {
+fn print_result(context: &Context, all: [&[SnapshotId]; 3]) -> CommandResult {
     let [back, undecided, too_late] = all;
     let short = |ids: &[SnapshotId]| ids.iter().map(SnapshotId::short).collect::<Vec<_>>().join(", ");
     let outcome = match (too_late.is_empty(), undecided.is_empty()) {

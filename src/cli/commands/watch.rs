@@ -123,7 +123,7 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
     }
     let goals: Vec<Goal> = health.goals().into_iter().cloned().collect();
     for goal in &goals {
-        if goal.is_alarming(now) || !goal.is_missed && is_told_missed(&notifier, &goal.key())? {
+        if goal.is_alarming(now) || !goal.is_missed && has_open_alarm(&notifier, &goal.key())? {
             let own = Some(&goal.name);
             let (job, repository) = if goal.is_of_job() { (own, None) } else { (None, own) };
             let rules = notifying::rules(context, notifications, job, repository)?;
@@ -145,7 +145,7 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
 }
 
 /// True if an alarm for the objective is open.
-fn is_told_missed(notifier: &Notifier<'_>, key: &str) -> Result<bool, Failure> {
+fn has_open_alarm(notifier: &Notifier<'_>, key: &str) -> Result<bool, Failure> {
     let found = notifier.outbox.list()?;
     let is_it = |entry: &Entry| {
         entry.is_open() && entry.event.key == key && entry.event.outcome == EventOutcome::Missed

@@ -29,12 +29,12 @@ impl CliSecrets {
 
 impl Secrets for CliSecrets {
     fn read(&self, source: &SecretSource) -> Result<SecretText, String> {
-        let told = |failure: Failure| failure.message().to_owned();
-        let file = |path: &PathBuf| secrets::read_file(path, "secret").map_err(told);
+        let message_of = |failure: Failure| failure.message().to_owned();
+        let file = |path: &PathBuf| secrets::read_file(path, "secret").map_err(message_of);
         match source {
             SecretSource::Plain(text) => Ok(SecretText::new(text.clone())),
             SecretSource::File(path) => file(path),
-            SecretSource::Variable(name) => secrets::read_variable(name).map_err(told),
+            SecretSource::Variable(name) => secrets::read_variable(name).map_err(message_of),
             SecretSource::Credential(name) => match &self.credentials {
                 Some(dir) => file(&dir.join(name)),
                 None => Err(format!("there is no credential {name}: CREDENTIALS_DIRECTORY is not set")),

@@ -43,8 +43,12 @@ pub struct Job<'a> {
 type MissingSource = (String, String);
 
 /// All jobs of all hosts.
-pub fn jobs<'a>(shelf: &'a SnapshotList, reading: &Reading<'_>, now: Timestamp) -> Vec<Job<'a>> {
-    shelf.newest_of_each(now).into_iter().map(|newest| Job::of(newest, shelf, reading)).collect()
+pub fn jobs<'a>(snapshot_list: &'a SnapshotList, reading: &Reading<'_>, now: Timestamp) -> Vec<Job<'a>> {
+    snapshot_list
+        .newest_of_each(now)
+        .into_iter()
+        .map(|newest| Job::of(newest, snapshot_list, reading))
+        .collect()
 }
 
 /// Skips a dump if an earlier one in `jobs` loads a database of the same name into the same server.
@@ -85,7 +89,7 @@ fn places(dump: &Attachment) -> Vec<Vec<String>> {
 }
 
 impl<'a> Job<'a> {
-    fn of(newest: &'a Snapshot, shelf: &'a SnapshotList, reading: &Reading<'_>) -> Self {
+    fn of(newest: &'a Snapshot, snapshot_list: &'a SnapshotList, reading: &Reading<'_>) -> Self {
         // Damage is reported when the snapshot is restored.
         let is_bare = |one: &Snapshot, path: &str| inside(reading, one, path).is_ok_and(|all| all.is_empty());
         let absent = |path: &String| (path.clone(), "it was not there".to_owned());
@@ -94,7 +98,7 @@ impl<'a> Job<'a> {
         let mut own = newest.clone();
         own.attachments.retain(|one| one.fault.is_none());
         let mut parts = vec![own];
-        let own = shelf.snapshots.iter().rev().filter(|other| series(other) == series(newest));
+        let own = snapshot_list.snapshots.iter().rev().filter(|other| series(other) == series(newest));
         let older: Vec<&Snapshot> = own.skip_while(|other| other.id != newest.id).skip(1).collect();
         for &other in &older {
             // A snapshot from before a disk was added has no files at its mount point.

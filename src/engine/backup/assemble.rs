@@ -5,7 +5,7 @@
 //! in progress.
 
 mod files;
-mod looks;
+mod rescans;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crossbeam_channel::{Receiver, Sender};
 
 use crate::backup::assemble::files::Files;
-use crate::backup::assemble::looks::Rescans;
+use crate::backup::assemble::rescans::Rescans;
 use crate::backup::catalogue::{Catalogue, CatalogueWriter, EntryRecord, StatKey};
 use crate::backup::entries::EntryMaker;
 use crate::backup::error::BackupError;

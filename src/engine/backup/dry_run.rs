@@ -27,7 +27,7 @@ pub fn dry_run(
     let unreadable = |source| BackupError::Source { path: "/".into(), source };
     let root = walk.take(&walk.start(roots)).map_err(unreadable)?;
     let mut frames = vec![(b"/".to_vec(), root)];
-    tell_excluded(&frames[0].0, &frames[0].1, notes, see);
+    report_excluded(&frames[0].0, &frames[0].1, notes, see);
     while let Some((path, scanned)) = frames.last_mut() {
         if interrupt.is_set() {
             return Err(BackupError::Interrupted);
@@ -42,7 +42,7 @@ pub fn dry_run(
             Next::Enter(ticket) => match walk.take(&ticket) {
                 Ok(inside) => {
                     scanned.dir.rest();
-                    tell_excluded(&below, &inside, notes, see);
+                    report_excluded(&below, &inside, notes, see);
                     frames.push((below, inside));
                     continue;
                 }
@@ -50,7 +50,7 @@ pub fn dry_run(
             },
             Next::Closed(error) => Some(error),
             Next::Keep(reason) => {
-                tell_of(&join(&below, b"*"), &reason, notes, see);
+                report_reason(&join(&below, b"*"), &reason, notes, see);
                 continue;
             }
         };
@@ -73,18 +73,18 @@ pub fn dry_run(
     })
 }
 
-fn tell_excluded(path: &[u8], scanned: &Scanned, notes: &Notes<'_>, see: &mut dyn FnMut(&DryRunEntry<'_>)) {
+fn report_excluded(path: &[u8], scanned: &Scanned, notes: &Notes<'_>, see: &mut dyn FnMut(&DryRunEntry<'_>)) {
     notes.dir();
     scanned.warnings.iter().for_each(|warning| notes.warn(warning));
     scanned.faults.iter().for_each(|(name, what)| notes.fault(&join(path, name), what));
     scanned.lost.iter().for_each(|(path, error)| notes.fault(path, &error.source.to_string()));
     let whole = scanned.contents.iter().map(|reason| (&b"*"[..], reason));
     for (name, reason) in scanned.excluded.iter().map(|(name, reason)| (&name[..], reason)).chain(whole) {
-        tell_of(&join(path, name), reason, notes, see);
+        report_reason(&join(path, name), reason, notes, see);
     }
 }
 
-fn tell_of(path: &[u8], reason: &Reason, notes: &Notes<'_>, see: &mut dyn FnMut(&DryRunEntry<'_>)) {
+fn report_reason(path: &[u8], reason: &Reason, notes: &Notes<'_>, see: &mut dyn FnMut(&DryRunEntry<'_>)) {
     let reason = reason.to_string();
     notes.excluded(path, &reason);
     see(&DryRunEntry { path: &show_path(path), action: "excluded", reason: Some(reason), bytes: 0 });

@@ -60,7 +60,7 @@ pub struct FileRead {
 
 impl FileRead {
     /// True if the metadata will reveal a change: the reported length is right and the file is not mapped.
-    pub fn tells_changes(&self) -> bool {
+    pub fn reveals_changes(&self) -> bool {
         self.size == self.stat.size && !self.is_mapped
     }
 

@@ -244,7 +244,7 @@ impl Run<'_> {
                 let entry = attached.entry.take();
                 let guarded = |result: Result<(), String>| result.map_err(|what| BackupError::Guard { what });
                 guarded(guard.as_mut().map_or(Ok(()), |guard| guard.before()))?;
-                tell_before(self.notes, resolved);
+                warn_of_sources(self.notes, resolved);
                 let walked = self.walk(storer, resolved, roots, entry, catalogue_path);
                 for pattern in resolved.filter.unmatched() {
                     let text = format!("the pattern `{}` matches nothing", show_path(pattern.as_bytes()));
@@ -272,7 +272,7 @@ impl Run<'_> {
     ) -> Result<Taken, BackupError> {
         let old = Catalogue::open(catalogue_path).filter(|old| self.is_usable(&old.description));
         let all_there = old.as_ref().is_some_and(|old| self.is_all_there(&old.description));
-        self.tell_of_gone(old.as_ref().map(|old| &old.description));
+        self.warn_of_gone(old.as_ref().map(|old| &old.description));
         let mut catalogue = CatalogueWriter::create(catalogue_path);
         let stopped = AtomicBool::new(false);
         let walk = Walk::new(&resolved.filter, process::raise_open_files_limit())
@@ -346,7 +346,7 @@ impl Run<'_> {
         self.gone.iter().filter(|pack| !known.contains(pack)).collect()
     }
 
-    fn tell_of_gone(&self, old: Option<&Description>) {
+    fn warn_of_gone(&self, old: Option<&Description>) {
         let mut gone = self.newly_gone(old);
         let client = self.indexed.repository().client();
         if !gone.is_empty() && client.store().replicas().is_some() {
@@ -421,7 +421,7 @@ impl Run<'_> {
 }
 
 /// Shows warnings about the sources before the first one is read.
-fn tell_before(notes: &Notes<'_>, resolved: &Resolved) {
+fn warn_of_sources(notes: &Notes<'_>, resolved: &Resolved) {
     resolved.remarks.iter().for_each(|remark| notes.warn(remark));
     resolved.faults.iter().for_each(|(path, what)| notes.lose(path.as_os_str().as_bytes(), what));
     for (path, why) in &resolved.missing {
@@ -443,7 +443,7 @@ pub fn dry_run(
     }
     let resolved = resolved.sparing([repository.cache_dir(), repository.state_dir()]);
     let notes = Notes::new(context.monitor);
-    tell_before(&notes, &resolved);
+    warn_of_sources(&notes, &resolved);
     let Some(roots) = resolved.roots else {
         if matches!(options.source, Source::Attachments) {
             return Ok(DryRunReport::default());

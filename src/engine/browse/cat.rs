@@ -86,13 +86,13 @@ pub fn write_file(
         |output| match output {
             Output::Chunk(bytes) => {
                 reading.monitor.event(Event::Advance { files: 0, bytes: bytes.len() as u64 });
-                body.write(&bytes, out).map_err(|error| told(error, path, entry))
+                body.write(&bytes, out).map_err(|error| browse_error(error, path, entry))
             }
             Output::Lost(_, source) => Err(BrowseError::Read { path: show(path), source }),
             Output::Mark(()) => Ok(()),
         },
     )?;
-    let missing = body.finish(out).map_err(|error| told(error, path, entry))?;
+    let missing = body.finish(out).map_err(|error| browse_error(error, path, entry))?;
     if missing > 0 {
         let (expected, actual) = (entry.size, entry.size - missing);
         return Err(BrowseError::Length { path: show(path), expected, actual });
@@ -111,7 +111,7 @@ pub fn warn_of_fault(reading: &Reading<'_>, path: &[u8], entry: &Entry) {
     }
 }
 
-fn told(error: BodyError, path: &[u8], entry: &Entry) -> BrowseError {
+fn browse_error(error: BodyError, path: &[u8], entry: &Entry) -> BrowseError {
     match error {
         BodyError::Output(error) => BrowseError::Output(error),
         BodyError::TooLong => BrowseError::Length {

@@ -27,14 +27,14 @@ pub fn choose(
     if matches!(name.base, Base::Id(_)) {
         return Ok(choose::choose(client, keyring, name, filter, now)?);
     }
-    let mut shelf = SnapshotList::read(client, keyring)?;
+    let mut snapshot_list = SnapshotList::read(client, keyring)?;
     loop {
-        let chosen = shelf.choose(name, filter, now)?;
+        let chosen = snapshot_list.choose(name, filter, now)?;
         let (id, host) = (chosen.snapshot.id, chosen.snapshot.host.clone());
         match reading.tree(b"", &root_of(&chosen.snapshot)?) {
             Err(error) if error.is_partial() => {
-                shelf.snapshots.retain(|snapshot| snapshot.id != id);
-                shelf.unreadable.push(Unreadable { id, host, why: chain(&error) });
+                snapshot_list.snapshots.retain(|snapshot| snapshot.id != id);
+                snapshot_list.unreadable.push(Unreadable { id, host, why: chain(&error) });
             }
             read => {
                 read?;
@@ -44,17 +44,17 @@ pub fn choose(
     }
 }
 
-/// Drops unreadable snapshots from `shelf` until each job's newest is readable. Returns the dropped snapshots
+/// Drops unreadable snapshots until each job's newest is readable. Returns the dropped snapshots
 /// with the reasons.
 pub fn leave_unreadable(
     reading: &Reading<'_>,
-    shelf: &mut SnapshotList,
+    snapshot_list: &mut SnapshotList,
     now: Timestamp,
 ) -> Result<Vec<(Snapshot, String)>, BrowseError> {
     let (mut readable, mut lost) = (HashSet::new(), Vec::new());
     loop {
         let before = lost.len();
-        for one in shelf.newest_of_each(now) {
+        for one in snapshot_list.newest_of_each(now) {
             if readable.contains(&one.id) {
                 continue;
             }
@@ -71,7 +71,7 @@ pub fn leave_unreadable(
         if lost.len() == before {
             return Ok(lost);
         }
-        shelf.snapshots.retain(|one| !lost[before..].iter().any(|(lost, _)| lost.id == one.id));
+        snapshot_list.snapshots.retain(|one| !lost[before..].iter().any(|(lost, _)| lost.id == one.id));
     }
 }
 

@@ -11,7 +11,7 @@ use crate::browse::error::BrowseError;
 use crate::browse::live::{Place, has_contents_of, warn};
 use crate::browse::path::{SnapPath, push};
 use crate::browse::reading::{Reading, root_of};
-use crate::browse::row::spell_path;
+use crate::browse::row::encode_path;
 use crate::browse::walk::{Unreadable, look_up};
 use crate::repo::attachment::DIRECTORY;
 use crate::repo::lookup::show;
@@ -204,19 +204,20 @@ impl<'a, 'r> Diff<'a, 'r> {
             Some(place) => place.children(&self.reading, &path),
             None => Ok(Vec::new()),
         };
-        let (mut olds, news) = match (children(&old), children(&new)) {
+        let (mut old_entries, new_entries) = match (children(&old), children(&new)) {
             // A directory that cannot be read on one side is skipped, and the others are still compared.
             (Err(error), _) | (_, Err(error)) if error.is_partial() && !self.levels.is_empty() => {
                 self.summary.unreadable.add(None, &error);
                 return Ok(());
             }
-            (olds, news) => (olds?, news?),
+            (old_entries, new_entries) => (old_entries?, new_entries?),
         };
         if self.options.without_attachments && path.is_empty() {
-            olds.retain(|entry| entry.name != DIRECTORY.as_bytes());
+            old_entries.retain(|entry| entry.name != DIRECTORY.as_bytes());
         }
-        let (olds, news) = (olds.into_iter().peekable(), news.into_iter().peekable());
-        self.levels.push(Level { path, old: (old, olds), new: (new, news) });
+        let (old_entries, new_entries) =
+            (old_entries.into_iter().peekable(), new_entries.into_iter().peekable());
+        self.levels.push(Level { path, old: (old, old_entries), new: (new, new_entries) });
         Ok(())
     }
 
@@ -252,17 +253,17 @@ impl<'a, 'r> Diff<'a, 'r> {
         new: Option<(Entry, Place)>,
     ) -> Result<(), BrowseError> {
         match (&old, &new) {
-            (Some((one, _)), None) => self.tell(path, ChangeKind::Removed, Some(one), None, vec![])?,
-            (None, Some((two, _))) => self.tell(path, ChangeKind::Added, None, Some(two), vec![])?,
+            (Some((one, _)), None) => self.emit(path, ChangeKind::Removed, Some(one), None, vec![])?,
+            (None, Some((two, _))) => self.emit(path, ChangeKind::Added, None, Some(two), vec![])?,
             (Some((one, _)), Some((two, _))) if one.kind != two.kind => {
-                self.tell(path, ChangeKind::Type, Some(one), Some(two), vec!["type"])?;
+                self.emit(path, ChangeKind::Type, Some(one), Some(two), vec!["type"])?;
             }
             (Some((one, _)), Some((two, place))) => {
                 let fields = metadata_changes(one, two, matches!(place, Place::Live(_)));
                 if self.contents_differ(path, one, two, place)? {
-                    self.tell(path, ChangeKind::Modified, Some(one), Some(two), fields)?;
+                    self.emit(path, ChangeKind::Modified, Some(one), Some(two), fields)?;
                 } else if !fields.is_empty() && !self.options.contents_only {
-                    self.tell(path, ChangeKind::Metadata, Some(one), Some(two), fields)?;
+                    self.emit(path, ChangeKind::Metadata, Some(one), Some(two), fields)?;
                 }
             }
             (None, None) => return Ok(()),
@@ -321,7 +322,7 @@ impl<'a, 'r> Diff<'a, 'r> {
         }
     }
 
-    fn tell(
+    fn emit(
         &mut self,
         path: &[u8],
         change: ChangeKind,
@@ -344,7 +345,7 @@ impl<'a, 'r> Diff<'a, 'r> {
             summary.added_bytes = summary.added_bytes.saturating_add(new_bytes.unwrap_or(0));
             summary.removed_bytes = summary.removed_bytes.saturating_add(old_bytes.unwrap_or(0));
         }
-        let (text, path_base64) = spell_path(path);
+        let (text, path_base64) = encode_path(path);
         (self.see)(Change {
             schema: CHANGE_SCHEMA,
             change,

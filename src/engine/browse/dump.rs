@@ -19,7 +19,7 @@ use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::stream::{self, Feeder, Output};
 use crate::browse::tar_header::{end_blocks, member_header, padding_len};
-use crate::browse::walk::{Step, Tolerant, Unreadable, look_up, walk};
+use crate::browse::walk::{Step, TolerantVisitor, Unreadable, look_up, walk};
 use crate::repo::links::{FileIdentity, identity};
 use crate::repo::lookup::show;
 use crate::repo::snapshot::Snapshot;
@@ -153,7 +153,7 @@ fn feed(
         }
         Ok(Step::Into)
     };
-    walk(reading, root, start, &mut Tolerant { see, unreadable })
+    walk(reading, root, start, &mut TolerantVisitor { see, unreadable })
 }
 
 /// The entry, but without the chunks of a directory, which an archive does not need.
@@ -189,7 +189,7 @@ impl Archive<'_, '_> {
                 self.reading.monitor.event(Event::Advance { files: 0, bytes: bytes.len() as u64 });
                 let Some(open) = self.open.as_mut().filter(|open| !open.is_lost) else { return Ok(()) };
                 let written = open.body.write(&bytes, self.out);
-                open.told(written)
+                open.handle_write(written)
             }
             Output::Lost(len, error) if error.kind() == ErrorKind::Damage => {
                 let Some(open) = &mut self.open else { return Ok(()) };
@@ -197,7 +197,7 @@ impl Archive<'_, '_> {
                 match len {
                     Some(len) if !open.is_lost => {
                         let written = open.body.write_lost(u64::from(len), self.out);
-                        open.told(written)
+                        open.handle_write(written)
                     }
                     _ => {
                         open.is_lost = true;
@@ -235,7 +235,7 @@ impl Archive<'_, '_> {
 
     fn close(&mut self) -> Result<(), BrowseError> {
         let Some(mut open) = self.open.take() else { return Ok(()) };
-        let left = open.body.finish(self.out).or_else(|error| open.told(Err(error)).map(|()| 0))?;
+        let left = open.body.finish(self.out).or_else(|error| open.handle_write(Err(error)).map(|()| 0))?;
         if left > 0 {
             open.damage.get_or_insert_with(|| format!("{left} bytes of its contents are missing"));
         }
@@ -264,7 +264,7 @@ impl Archive<'_, '_> {
 
 impl Open {
     /// Handles a write result: excess data marks the file as damaged; an output error aborts the dump.
-    fn told(&mut self, written: Result<(), BodyError>) -> Result<(), BrowseError> {
+    fn handle_write(&mut self, written: Result<(), BodyError>) -> Result<(), BrowseError> {
         match written {
             Ok(()) => Ok(()),
             Err(BodyError::Output(error)) => Err(BrowseError::Output(error)),

@@ -4,7 +4,7 @@ use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::row::Row;
-use crate::browse::walk::{Step, Tolerant, Unreadable, look_up, walk_below};
+use crate::browse::walk::{Step, TolerantVisitor, Unreadable, look_up, walk_below};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind};
 
@@ -35,6 +35,12 @@ pub fn list(
         see(Row::new(None, path, entry))?;
         Ok(if is_recursive { Step::Into } else { Step::Over })
     };
-    walk_below(reading, &mut bytes, &directory, None, &mut Tolerant { see, unreadable: &mut unreadable })?;
+    walk_below(
+        reading,
+        &mut bytes,
+        &directory,
+        None,
+        &mut TolerantVisitor { see, unreadable: &mut unreadable },
+    )?;
     Ok(unreadable)
 }

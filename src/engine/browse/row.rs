@@ -45,7 +45,7 @@ pub struct Row {
 
 impl Row {
     pub fn new(snapshot: Option<String>, path: &[u8], entry: &Entry) -> Self {
-        let (text, path_base64) = spell_path(path);
+        let (text, path_base64) = encode_path(path);
         Self {
             schema: ROW_SCHEMA,
             snapshot,
@@ -67,7 +67,7 @@ impl Row {
 }
 
 /// A path as text, and also in base64 if it is not valid UTF-8.
-pub fn spell_path(path: &[u8]) -> (String, Option<String>) {
+pub fn encode_path(path: &[u8]) -> (String, Option<String>) {
     match std::str::from_utf8(path) {
         Ok(text) => (text.to_owned(), None),
         Err(_) => (String::from_utf8_lossy(path).into_owned(), Some(BASE64.encode(path))),

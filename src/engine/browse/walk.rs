@@ -41,13 +41,13 @@ impl<F: FnMut(&[u8], &mut Entry) -> Result<Step, BrowseError>> Visitor for F {
 }
 
 /// A visitor that calls a closure, and records unreadable directories without stopping.
-pub struct Tolerant<'a, F> {
+pub struct TolerantVisitor<'a, F> {
     /// Called for each entry.
     pub see: F,
     pub unreadable: &'a mut Unreadable,
 }
 
-impl<F: FnMut(&[u8], &mut Entry) -> Result<Step, BrowseError>> Visitor for Tolerant<'_, F> {
+impl<F: FnMut(&[u8], &mut Entry) -> Result<Step, BrowseError>> Visitor for TolerantVisitor<'_, F> {
     fn entry(&mut self, path: &[u8], entry: &mut Entry) -> Result<Step, BrowseError> {
         let step = (self.see)(path, entry)?;
         if step == Step::Into {
@@ -91,8 +91,8 @@ impl Unreadable {
     pub fn add(&mut self, snapshot: Option<&str>, error: &BrowseError) {
         self.count += 1;
         if self.reasons.len() < Self::REASONS_MAX {
-            let whence = snapshot.map(|id| format!("{}:", id.get(..8).unwrap_or(id))).unwrap_or_default();
-            self.reasons.push(format!("{whence}{}", chain(error)));
+            let origin = snapshot.map(|id| format!("{}:", id.get(..8).unwrap_or(id))).unwrap_or_default();
+            self.reasons.push(format!("{origin}{}", chain(error)));
         }
     }
 }

@@ -122,8 +122,8 @@ impl Compressor {
         match way {
             Strategy::Level(Some(entropy)) => {
                 // The estimate is meaningless at very low entropy, as with long runs of a few byte values.
-                let tells = entropy * 16.0 >= block.len() as f64;
-                self.in_vain = tells && written as f64 * 100.0 >= entropy * NO_MATCHES_PERCENT;
+                let is_significant = entropy * 16.0 >= block.len() as f64;
+                self.in_vain = is_significant && written as f64 * 100.0 >= entropy * NO_MATCHES_PERCENT;
                 self.run = 0;
             }
             Strategy::NoMatches => self.run += 1,

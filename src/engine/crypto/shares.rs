@@ -31,7 +31,6 @@ pub enum ShareError {
     Wrong,
 }
 
-/// A share that was typed in.
 #[derive(Clone)]
 pub struct TypedShare {
     pub needed: u8,

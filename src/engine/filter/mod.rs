@@ -87,7 +87,7 @@ pub struct DirFilter {
 
 /// Result of entering a directory.
 #[derive(Clone, Debug)]
-pub struct Entered {
+pub struct EnteredDir {
     pub filter: DirFilter,
     /// If set, only the directory itself and the entry `Reason::tag` are kept.
     pub contents: Option<Reason>,
@@ -202,8 +202,8 @@ impl DirFilter {
 
     /// The rules inside a directory that has just been opened and listed, and whether its contents are
     /// wanted at all. `path` is its full path, starting with the source's.
-    pub fn enter(&self, dir: &DirHandle, path: &[u8], listing: &Listing) -> Entered {
-        let mut entered = Entered { filter: self.clone(), contents: None, warnings: Vec::new() };
+    pub fn enter(&self, dir: &DirHandle, path: &[u8], listing: &Listing) -> EnteredDir {
+        let mut entered = EnteredDir { filter: self.clone(), contents: None, warnings: Vec::new() };
         entered.contents = self.judge_contents(dir, listing, &mut entered.warnings);
         if entered.contents.is_some() || !self.wanted.ignore_files {
             return entered;

@@ -57,7 +57,7 @@ impl Scene {
         self.handle.stat().unwrap()
     }
 
-    fn enter(&self, filter: &Filter) -> Entered {
+    fn enter(&self, filter: &Filter) -> EnteredDir {
         filter.root(&self.path, &self.stat()).enter(&self.handle, &self.path, &self.listing)
     }
 
@@ -73,7 +73,7 @@ impl Scene {
     }
 
     /// The names that `entered` leaves out.
-    fn left_out(&self, entered: &Entered) -> Vec<String> {
+    fn left_out(&self, entered: &EnteredDir) -> Vec<String> {
         let judged = self.listing.entries.iter().filter(|listed| {
             let path = [&self.path[..], b"/", &listed.name].concat();
             entered.filter.judge(&self.handle, &path, listed).is_some()

@@ -190,7 +190,7 @@ impl Run {
         let parts = self.parts.partition_point(|part| part.first <= key);
         match self.parts[..parts].last() {
             None => return Ok(None),
-            Some(last) if last.first < key && self.filter_says_no(last, key) => return Ok(None),
+            Some(last) if last.first < key && self.filter_rules_out(last, key) => return Ok(None),
             Some(_) => {}
         }
         let end = self.groups.partition_point(|(first, _)| *first <= key);
@@ -213,7 +213,7 @@ impl Run {
         Ok(None)
     }
 
-    fn filter_says_no(&self, part: &Part, key: u64) -> bool {
+    fn filter_rules_out(&self, part: &Part, key: u64) -> bool {
         if part.filter.is_empty() {
             return false;
         }

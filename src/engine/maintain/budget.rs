@@ -10,7 +10,7 @@ pub struct Budget {
 }
 
 /// A reservation, released when dropped.
-pub struct Held<'a>(&'a Budget, u64);
+pub struct Reservation<'a>(&'a Budget, u64);
 
 impl Budget {
     pub fn new(all: u64) -> Self {
@@ -18,18 +18,18 @@ impl Budget {
     }
 
     /// Waits until `bytes` are free, and reserves them.
-    pub fn take(&self, bytes: u64) -> Held<'_> {
+    pub fn take(&self, bytes: u64) -> Reservation<'_> {
         let bytes = bytes.min(self.all);
         let mut left = self.left.lock().unwrap_or_else(PoisonError::into_inner);
         while *left < bytes {
             left = self.freed.wait(left).unwrap_or_else(PoisonError::into_inner);
         }
         *left -= bytes;
-        Held(self, bytes)
+        Reservation(self, bytes)
     }
 }
 
-impl Drop for Held<'_> {
+impl Drop for Reservation<'_> {
     fn drop(&mut self) {
         *self.0.left.lock().unwrap_or_else(PoisonError::into_inner) += self.1;
         self.0.freed.notify_all();

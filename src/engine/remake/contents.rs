@@ -18,7 +18,7 @@ const CUT_BYTES: usize = 4 << 20;
 /// A file that is being transferred.
 pub struct Contents {
     entry: Entry,
-    is_cut_anew: bool,
+    is_rechunked: bool,
     ids: Vec<ChunkId>,
     /// Data that has not been chunked yet.
     buffer: Vec<u8>,
@@ -32,8 +32,8 @@ pub struct Contents {
 pub struct Unusable(pub String);
 
 impl Contents {
-    pub fn new(entry: Entry, is_cut_anew: bool) -> Self {
-        Self { entry, is_cut_anew, ids: Vec::new(), buffer: Vec::new(), position: 0, lost: Vec::new() }
+    pub fn new(entry: Entry, is_rechunked: bool) -> Self {
+        Self { entry, is_rechunked, ids: Vec::new(), buffer: Vec::new(), position: 0, lost: Vec::new() }
     }
 
     pub fn name(&self) -> &[u8] {
@@ -48,7 +48,7 @@ impl Contents {
     /// Adds the next chunk.
     pub fn push(&mut self, chunk: Bytes, sink: &mut Sink<'_>) {
         self.position += chunk.len() as u64;
-        if !self.is_cut_anew {
+        if !self.is_rechunked {
             self.ids.push(sink.put(ChunkKind::Data, chunk));
             return;
         }

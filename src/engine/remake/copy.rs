@@ -93,7 +93,7 @@ pub struct Copier<'a> {
     target: Target<'a>,
     copies: HashMap<Origin, Copy>,
     /// Incomplete copies superseded by a better copy in the target.
-    outdone: Vec<SnapshotId>,
+    superseded: Vec<SnapshotId>,
     /// Protected snapshots of both repositories.
     protected: HashMap<SnapshotId, Option<Timestamp>>,
     reuse: Reuse<'static>,
@@ -118,7 +118,7 @@ impl<'a> Copier<'a> {
         let is_believed = |one: &&Snapshot| one.signer.as_ref().is_some_and(|by| by.role >= Role::Maintainer);
         let believed: HashSet<SnapshotId> =
             stored.iter().filter(is_wanted).filter(is_believed).map(|one| one.id).collect();
-        let (mut copies, mut outdone): (HashMap<Origin, Copy>, _) = (HashMap::new(), Vec::new());
+        let (mut copies, mut superseded): (HashMap<Origin, Copy>, _) = (HashMap::new(), Vec::new());
         for snapshot in stored {
             let is_forgotten = visibility.decisions.is_forgotten(&snapshot.id);
             let origin = snapshot.origin.filter(|_| believed.contains(&snapshot.id));
@@ -130,7 +130,7 @@ impl<'a> Copier<'a> {
                     known => (copy, known),
                 };
                 // An interrupted run may have left both copies; the worse one is to be forgotten.
-                outdone.extend(worse.filter(|one| one.lacks(&better.snapshot)).map(|one| one.snapshot.id));
+                superseded.extend(worse.filter(|one| one.lacks(&better.snapshot)).map(|one| one.snapshot.id));
                 copies.insert(name, better);
             }
         }
@@ -139,7 +139,7 @@ impl<'a> Copier<'a> {
         let mut protected = visibility.decisions.protected(context.clock.now());
         protected.extend(Decisions::read(source.client(), source.keyring())?.protected(context.clock.now()));
         let target = Target::new(target, context);
-        Ok(Self { reading, context, snapshots, target, copies, outdone, protected, reuse })
+        Ok(Self { reading, context, snapshots, target, copies, superseded, protected, reuse })
     }
 
     /// True if both repositories use the same chunk ids, so that no file needs rechunking.
@@ -228,7 +228,7 @@ impl<'a> Copier<'a> {
             // Without an earlier copy, there is always a new one to commit.
             (made, _) => made?.ok_or(RemakeError::Interrupted)?,
         };
-        self.outdone.extend(before.map(|(copy, _)| copy));
+        self.superseded.extend(before.map(|(copy, _)| copy));
         let fate = CopyResult::Copied { copy: copy.id, stored_bytes: copy.statistics.stored_bytes, lost };
         self.copies.insert(origin, Copy { snapshot: copy, is_forgotten: false });
         Ok(fate)
@@ -263,8 +263,8 @@ impl<'a> Copier<'a> {
 
     /// Forgets incomplete copies that better ones have replaced. Call it even if the run has failed.
     pub fn finish(&mut self) -> Result<(), RemakeError> {
-        self.outdone.retain(|id| !self.protected.contains_key(id));
-        self.target.forget(std::mem::take(&mut self.outdone))
+        self.superseded.retain(|id| !self.protected.contains_key(id));
+        self.target.forget(std::mem::take(&mut self.superseded))
     }
 }
 
@@ -278,8 +278,8 @@ pub(super) fn transfer(
     let root = root_of(snapshot)?;
     let reading = walk.reading;
     with_sink(walk.place, context.threads, |sink| {
-        let is_cut_anew = matches!(walk.reuse, Reuse::Nothing);
-        let mut rebuild = Rebuild::new(reading.repository, sink, context.monitor, is_cut_anew);
+        let is_rechunked = matches!(walk.reuse, Reuse::Nothing);
+        let mut rebuild = Rebuild::new(reading.repository, sink, context.monitor, is_rechunked);
         let mut failure = None;
         let read = stream::run(
             reading,

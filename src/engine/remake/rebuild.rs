@@ -69,7 +69,7 @@ pub(super) struct Rebuild<'b, 's> {
     source: &'b IndexedRepository,
     sink: &'b mut Sink<'s>,
     monitor: &'b dyn Monitor,
-    is_cut_anew: bool,
+    is_rechunked: bool,
     dirs: Vec<Dir>,
     path: Vec<u8>,
     file: Option<Contents>,
@@ -82,10 +82,10 @@ impl<'b, 's> Rebuild<'b, 's> {
         source: &'b IndexedRepository,
         sink: &'b mut Sink<'s>,
         monitor: &'b dyn Monitor,
-        is_cut_anew: bool,
+        is_rechunked: bool,
     ) -> Self {
         let (dirs, path, file, root, losses) = Default::default();
-        Self { source, sink, monitor, is_cut_anew, dirs, path, file, root, losses }
+        Self { source, sink, monitor, is_rechunked, dirs, path, file, root, losses }
     }
 
     /// The root's tree, and the losses; `None` if the walk did not reach its end.
@@ -130,7 +130,7 @@ impl<'b, 's> Rebuild<'b, 's> {
                 self.dirs.push(Dir { entry, left_out, lines: Vec::new(), path_len });
             }
             Mark::Ready(entry) => self.add(&entry)?,
-            Mark::File(entry) => self.file = Some(Contents::new(entry, self.is_cut_anew)),
+            Mark::File(entry) => self.file = Some(Contents::new(entry, self.is_rechunked)),
             Mark::Known(id, len) => {
                 if let Some(file) = &mut self.file {
                     file.push_known(id, len);

@@ -19,7 +19,7 @@ use crate::store::client::Client;
 use crate::text::format;
 
 /// Maximum unreadable snapshots listed by name.
-const TOLD_MAX: usize = 3;
+const LISTED_MAX: usize = 3;
 /// A clock further ahead than this is wrong, not merely set to another time zone.
 const AHEAD_MAX_SECONDS: i64 = 24 * 60 * 60;
 
@@ -55,32 +55,36 @@ pub struct Chosen {
 
 impl SnapshotList {
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, SnapshotError> {
-        let mut shelf = Self::default();
+        let mut snapshot_list = Self::default();
         let (listed, revoked) = visible::list_with_revoked(client, keyring)?;
-        shelf.revoked = revoked;
+        snapshot_list.revoked = revoked;
         for entry in listed {
             match entry.snapshot {
-                Ok(snapshot) => shelf.snapshots.push(snapshot),
+                Ok(snapshot) => snapshot_list.snapshots.push(snapshot),
                 Err(error) => {
-                    shelf.unreadable.push(Unreadable { id: entry.id, host: entry.host, why: error.reason() });
+                    snapshot_list.unreadable.push(Unreadable {
+                        id: entry.id,
+                        host: entry.host,
+                        why: error.reason(),
+                    });
                 }
             }
         }
-        Ok(shelf)
+        Ok(snapshot_list)
     }
 
     /// Names the unreadable snapshots of the selected hosts, if there are any.
     pub fn damage(&self, fits_host: impl Fn(&str) -> bool) -> Option<String> {
         let mut damaged = self.unreadable.iter().filter(|one| fits_host(&one.host)).peekable();
         damaged.peek()?;
-        let tell = |one: &Unreadable| format!("{} of {} ({})", one.id.short(), one.host, one.why);
-        let told: Vec<String> = damaged.by_ref().take(TOLD_MAX).map(tell).collect();
+        let describe = |one: &Unreadable| format!("{} of {} ({})", one.id.short(), one.host, one.why);
+        let listed: Vec<String> = damaged.by_ref().take(LISTED_MAX).map(describe).collect();
         let more = match damaged.count() {
             0 => String::new(),
             more => format!(" and {more} more"),
         };
-        let told = told.join(", ");
-        Some(format!("skipped unreadable snapshots: {told}{more}; `lifeboat check` says what is damaged"))
+        let listed = listed.join(", ");
+        Some(format!("skipped unreadable snapshots: {listed}{more}; `lifeboat check` says what is damaged"))
     }
 
     /// Finds the snapshot called `name` among those that `filter` matches.
@@ -107,8 +111,9 @@ impl SnapshotList {
         let of = if others.is_some() { series_of_host } else { series };
         let misdated = misdated(&candidates, now);
         let asked = || format!("{name}{filter}");
-        let newest =
-            |is_meant: &dyn Fn(&Snapshot) -> bool| candidates.iter().rposition(|snapshot| is_meant(snapshot));
+        let newest = |is_selected: &dyn Fn(&Snapshot) -> bool| {
+            candidates.iter().rposition(|snapshot| is_selected(snapshot))
+        };
         let found = match &name.base {
             Base::Id(digits) => return self.by_id(digits, &candidates, name, &asked()),
             Base::Latest => {
@@ -141,9 +146,10 @@ impl SnapshotList {
         name: &SnapshotName,
         asked: &str,
     ) -> Result<Chosen, SnapshotError> {
-        let is_meant = |id: &SnapshotId| id.to_string().starts_with(digits);
-        let matching: Vec<usize> = (0..candidates.len()).filter(|at| is_meant(&candidates[*at].id)).collect();
-        let damaged = self.unreadable.iter().find(|one| is_meant(&one.id));
+        let is_selected = |id: &SnapshotId| id.to_string().starts_with(digits);
+        let matching: Vec<usize> =
+            (0..candidates.len()).filter(|at| is_selected(&candidates[*at].id)).collect();
+        let damaged = self.unreadable.iter().find(|one| is_selected(&one.id));
         match (&matching[..], damaged) {
             ([one], None) => {
                 let snapshot = back(candidates, *one, name, series)?.clone();

@@ -10,13 +10,13 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 
 impl IndexedRepository {
-    pub fn tells_warmth(&self) -> bool {
+    pub fn reports_warmth(&self) -> bool {
         self.repository().client().store().archive().is_some()
     }
 
     /// Whether each of `packs` is readable now. Sends no requests if the listing showed no archive class.
     pub fn warmth(&self, packs: &[PackName]) -> Result<Vec<Warmth>, StoreError> {
-        if !self.tells_warmth() {
+        if !self.reports_warmth() {
             return Ok(vec![Warmth::Warm; packs.len()]);
         }
         let client = self.repository().client();

@@ -47,7 +47,7 @@ pub struct Commitment(pub [u8; 32]);
 pub struct RepositoryId(pub [u8; 16]);
 
 /// Implements `Display`, `Debug` and serde using hexadecimal.
-macro_rules! spelled_in_hex {
+macro_rules! hex_encoded {
     ($name:ident, $what:literal) => {
         impl fmt::Display for $name {
             fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -75,8 +75,8 @@ macro_rules! spelled_in_hex {
         }
     };
 }
-spelled_in_hex!(Commitment, "commitment (64 hexadecimal digits)");
-spelled_in_hex!(RepositoryId, "repository id (32 hexadecimal digits)");
+hex_encoded!(Commitment, "commitment (64 hexadecimal digits)");
+hex_encoded!(RepositoryId, "repository id (32 hexadecimal digits)");
 
 /// How files are cut into chunks: an algorithm and its parameters, which the chunker's module interprets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -35,7 +35,7 @@ pub const RUNBOOKS_PREFIX: &str = "runbooks/";
 pub const SCHEMA: &str = "lifeboat.evidence/1";
 const SIGN_CONTEXT: &str = "evidence";
 /// Maximum invalid objects reported individually.
-const TOLD_MAX: usize = 3;
+const LISTED_MAX: usize = 3;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Audience {
@@ -229,8 +229,8 @@ pub fn verify(keyring: &Keyring, key: &Key, object: &[u8]) -> Result<(), Evidenc
 
 /// Cuts messages about invalid objects down to a few plus a count: anyone could store thousands.
 pub fn few(mut ignored: Vec<String>, place: &str) -> Vec<String> {
-    if let Some(more) = ignored.len().checked_sub(TOLD_MAX).filter(|more| *more > 1) {
-        ignored.truncate(TOLD_MAX);
+    if let Some(more) = ignored.len().checked_sub(LISTED_MAX).filter(|more| *more > 1) {
+        ignored.truncate(LISTED_MAX);
         ignored.push(format!("{more} more objects below {place} are not valid either"));
     }
     ignored

@@ -109,7 +109,7 @@ impl Repository {
     ) -> Result<Self, OpenError> {
         if !check_fingerprint(&client, &config, pinned, &paths)? {
             let pinned = Known::of(&paths.state, &client.location()).pin(&config.fingerprint());
-            pinned.unwrap_or_else(|error| forgetful(&paths, &error));
+            pinned.unwrap_or_else(|error| warn_of_state(&paths, &error));
         }
         Ok(Self { client, config, keyring, paths })
     }
@@ -196,8 +196,9 @@ impl Repository {
     }
 
     /// The packs in the store, with their lengths; if `surely`, only those that are on enough replicas.
-    pub(super) fn stored_packs(&self, surely: bool) -> Result<HashMap<PackName, u64>, StoreError> {
-        let listed = if surely { self.client.list_stored("packs/") } else { self.client.list("packs/") }?;
+    pub(super) fn stored_packs(&self, needs_quorum: bool) -> Result<HashMap<PackName, u64>, StoreError> {
+        let listed =
+            if needs_quorum { self.client.list_stored("packs/") } else { self.client.list("packs/") }?;
         Ok(listed.iter().filter_map(|meta| Some((pack_name(meta.key.as_str())?, meta.size))).collect())
     }
 }
@@ -209,7 +210,7 @@ pub fn history_dir(state: &Path, id: RepositoryId, location: &str) -> PathBuf {
     state.join(id.to_string()).join(format!("history-{}", place.short()))
 }
 
-fn forgetful(paths: &LocalPaths, error: &PinError) {
+fn warn_of_state(paths: &LocalPaths, error: &PinError) {
     paths.listener.unusable(Local::State, &chain(error));
 }
 
@@ -230,7 +231,7 @@ pub fn check_fingerprint(
         None => match Known::of(&paths.state, &client.location()).check(&found) {
             // Safe to continue: an attacker with write access to the repository cannot cause a local error.
             Err(error @ PinError::Local { .. }) => {
-                forgetful(paths, &error);
+                warn_of_state(paths, &error);
                 Ok(true)
             }
             checked => Ok(checked?),

@@ -334,8 +334,8 @@ mod tests {
         let alone = IdentitySet::passphrase(passphrase("wrong"));
         let mut set = IdentitySet::identity(world.add_identity(Role::Writer, "web2").1);
         set.add(alone);
-        let wish = SlotPreference { role: Role::Restorer, slot: None };
-        let keyring = open_any(&world.client, &world.config, &set, &wish).unwrap();
+        let preference = SlotPreference { role: Role::Restorer, slot: None };
+        let keyring = open_any(&world.client, &world.config, &set, &preference).unwrap();
         assert!(keyring.need(Role::Restorer, "restoring").is_err());
     }
 

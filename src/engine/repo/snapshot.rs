@@ -19,7 +19,7 @@ use crate::repo::forget::DecisionError;
 use crate::repo::keyring::{KeyError, Keyring};
 use crate::repo::layout::host_for_key;
 use crate::repo::record::{self, RecordError};
-use crate::repo::tree::{ChunkList, parse_id, spell_id};
+use crate::repo::tree::{ChunkList, encode_id, parse_id};
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -179,7 +179,7 @@ pub struct RootChunks {
 
 impl RootChunks {
     pub fn spell(list: &ChunkList) -> Self {
-        let ids = Some(list.ids.iter().map(spell_id).collect());
+        let ids = Some(list.ids.iter().map(encode_id).collect());
         let (chunks, chunk_list) = if list.indirect { (None, ids) } else { (ids, None) };
         Self { chunks, chunk_list }
     }

@@ -47,8 +47,9 @@ impl Repository {
     }
 
     /// Loads the index, the stored packs, and the known damage, in parallel.
-    fn survey_of(self, doomed: &HashSet<PackName>, surely: bool) -> Result<Survey, OpenError> {
-        let rest = || beside(|| damage::load(&self), || self.stored_packs(surely).map_err(OpenError::Store));
+    fn survey_of(self, doomed: &HashSet<PackName>, needs_quorum: bool) -> Result<Survey, OpenError> {
+        let rest =
+            || beside(|| damage::load(&self), || self.stored_packs(needs_quorum).map_err(OpenError::Store));
         let (index, (damage, stored)) = beside(|| self.open_index(), rest);
         let (index, stored) = (index?, stored?);
         Ok(Survey { indexed: self.put_together(index, &stored, doomed, damage).0, stored })

@@ -147,7 +147,7 @@ impl<'de> Deserialize<'de> for Id64 {
     }
 }
 
-pub fn spell_id(id: &ChunkId) -> String {
+pub fn encode_id(id: &ChunkId) -> String {
     BASE64.encode(id.0)
 }
 
@@ -207,7 +207,7 @@ pub fn encode_entry(entry: &Entry, tree: &mut Vec<u8>) -> Result<(), TreeError> 
         target64,
         device: entry.device,
         hardlink: entry.hardlink,
-        xattrs: entry.xattrs.iter().map(|(n, v)| (spell_bytes(n), BASE64.encode(v))).collect(),
+        xattrs: entry.xattrs.iter().map(|(n, v)| (encode_bytes(n), BASE64.encode(v))).collect(),
         flags: entry.flags,
         holes: entry.holes.clone(),
         chunks: if has_chunks && !entry.chunks.indirect { ids() } else { None },
@@ -398,7 +398,7 @@ fn bytes_of(text: Option<std::borrow::Cow<'_, str>>, base64: Option<String>) -> 
 }
 
 /// Names in lists are usually UTF-8; others are written as `base64:…`.
-fn spell_bytes(name: &[u8]) -> String {
+fn encode_bytes(name: &[u8]) -> String {
     match std::str::from_utf8(name) {
         Ok(text) if !text.starts_with("base64:") => text.to_owned(),
         _ => format!("base64:{}", BASE64.encode(name)),

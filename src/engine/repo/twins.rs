@@ -27,7 +27,7 @@ const NAME_CHARS: usize = 4;
 /// A machine is considered replaced once its last snapshot trails its host's newest by this much.
 const REPLACED_AFTER_SECONDS: i64 = 14 * 24 * 3600;
 /// This many single-snapshot machines are treated as one machine without lasting state: a container.
-const PASSING_MIN: usize = 3;
+const EPHEMERAL_MIN: usize = 3;
 /// Separates the system id from the hardware id, which only root can read.
 const HARDWARE: char = '.';
 
@@ -99,7 +99,7 @@ struct Span {
 }
 
 /// Sets `twin` in each snapshot whose host name is shared by several machines.
-pub fn tell_apart<'a>(snapshots: impl Iterator<Item = &'a mut Snapshot>) {
+pub fn distinguish<'a>(snapshots: impl Iterator<Item = &'a mut Snapshot>) {
     let mut hosts: BTreeMap<String, Vec<&mut Snapshot>> = BTreeMap::new();
     for snapshot in snapshots {
         hosts.entry(snapshot.host.clone()).or_default().push(snapshot);
@@ -140,12 +140,12 @@ type Line<'a> = Vec<&'a Span>;
 /// Maps each machine id to its lineage's unique name. Empty if there is one lineage.
 fn lines(spans: &[Span]) -> HashMap<String, String> {
     let newest = spans.iter().map(|span| span.last.seconds).max().unwrap_or(0);
-    let is_passing = spans.iter().filter(|span| span.is_single).count() >= PASSING_MIN;
+    let is_temporary = spans.iter().filter(|span| span.is_single).count() >= EPHEMERAL_MIN;
     let mut lines: Vec<Line<'_>> = Vec::new();
     for span in spans {
         let is_predecessor = |one: &Span| {
             let is_silent = newest.saturating_sub(one.last.seconds) > REPLACED_AFTER_SECONDS;
-            one.last < span.first && (is_silent || (is_passing && one.is_single && span.is_single))
+            one.last < span.first && (is_silent || (is_temporary && one.is_single && span.is_single))
         };
         let matches = |one: &&Span| is_same(&one.machine, &span.machine);
         let is_clone = |one: &&Span| {

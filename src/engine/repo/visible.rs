@@ -97,7 +97,7 @@ pub fn list_with_revoked(
         }
         Err(_) => !visibility.decisions.is_forgotten(&entry.id),
     });
-    twins::tell_apart(listed.iter_mut().filter_map(|entry| entry.snapshot.as_mut().ok()));
+    twins::distinguish(listed.iter_mut().filter_map(|entry| entry.snapshot.as_mut().ok()));
     Ok((listed, revoked))
 }
 
@@ -138,7 +138,7 @@ pub fn find(client: &Client, keyring: &Keyring, spec: &str) -> Result<Snapshot, 
 }
 
 /// A message that the snapshots of these hosts are void; `hosts` has one entry per snapshot.
-pub fn tell_revoked(hosts: &[&str]) -> Option<String> {
+pub fn describe_revoked(hosts: &[&str]) -> Option<String> {
     let names: BTreeSet<&str> = hosts.iter().copied().collect();
     let names = names.into_iter().collect::<Vec<_>>().join(", ");
     let count = format::counted(hosts.len() as u64, "snapshot", "snapshots");

@@ -23,18 +23,18 @@ use crate::sys::way;
 struct ExistingDir {
     stat: Stat,
     /// The link's destination, if the directory is reached through a symbolic link.
-    landed: Option<DirHandle>,
+    destination: Option<DirHandle>,
 }
 
 impl ExistingDir {
     /// Records in `planned` how the directory is reached and whether its permissions must change first.
     fn note_in(&self, planned: &mut Item, above: &Frame, entry: &Entry) {
-        let ExistingDir { stat, landed } = self;
+        let ExistingDir { stat, destination } = self;
         let is_wider = !planned.is_way && stat.mode12 & 0o777 & !entry.mode != 0;
-        planned.by_link = landed.is_some();
+        planned.by_link = destination.is_some();
         planned.needs_opening = is_wider || stat.refuses_work();
         planned.begins_file_system =
-            landed.is_some() || above.stat.as_ref().is_none_or(|above| begins_another(stat, above));
+            destination.is_some() || above.stat.as_ref().is_none_or(|above| begins_another(stat, above));
     }
 }
 
@@ -97,13 +97,13 @@ impl Walk<'_> {
             None if action == Action::Update => Some(Existing::Closed),
             None => None,
         };
-        let (stat, landed) = there.map_or((None, None), |there| (Some(there.stat), there.landed));
+        let (stat, destination) = there.map_or((None, None), |there| (Some(there.stat), there.destination));
         let (rules, repeated) = self.inside(above, &entries, stat.as_ref(), existing.as_ref());
         let frame = Frame {
             item,
             tree: entry.chunks.clone(),
             entries: Vec::new().into_iter(),
-            base: landed.or_else(|| above.base.clone()),
+            base: destination.or_else(|| above.base.clone()),
             boundary: self.boundary_of(above, stat.as_ref(), scope),
             rules,
             repeated,
@@ -155,11 +155,13 @@ impl Walk<'_> {
     /// Opens the directory at the target; follows a link only if `follows` is set.
     fn reach(&self, there: Option<Stat>, follows: bool) -> SysResult<Option<ExistingDir>> {
         match (there, &self.root) {
-            (Some(stat), _) if stat.kind == FileKind::Dir => Ok(Some(ExistingDir { stat, landed: None })),
+            (Some(stat), _) if stat.kind == FileKind::Dir => {
+                Ok(Some(ExistingDir { stat, destination: None }))
+            }
             (Some(stat), Some(root)) if stat.kind == FileKind::Symlink && follows => {
                 let names: Vec<&[u8]> = self.path[1..].split(|byte| *byte == b'/').collect();
-                let landed = way::follow(root, &names)?;
-                Ok(Some(ExistingDir { stat: landed.stat()?, landed: Some(landed) }))
+                let destination = way::follow(root, &names)?;
+                Ok(Some(ExistingDir { stat: destination.stat()?, destination: Some(destination) }))
             }
             _ => Ok(None),
         }
@@ -194,8 +196,8 @@ impl Walk<'_> {
 
     fn enter(&self, there: &ExistingDir, above: &Frame, entry: &Entry, depth: usize) -> SysResult<Existing> {
         let stat = &there.stat;
-        if let Some(landed) = &there.landed {
-            return Ok(Existing::Open(landed.clone()));
+        if let Some(destination) = &there.destination {
+            return Ok(Existing::Open(destination.clone()));
         }
         let is_own = stat.uid == process::own_ids().0 && !process::is_root();
         if is_own && stat.mode12 & 0o500 != 0o500 {

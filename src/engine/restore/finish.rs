@@ -49,7 +49,7 @@ impl<'a> Run<'a> {
             uid: if is_own { None } else { uid },
             gid: if is_own { None } else { gid },
             mode12: (!keeps_mode && item.kind != EntryKind::Symlink).then_some(mode),
-            keep_setid: self.keeps_powers(number),
+            keep_setid: self.keeps_privileges(number),
             mtime: Some(item.mtime),
             atime: extra.and_then(|extra| extra.atime),
             xattrs: None,
@@ -58,7 +58,7 @@ impl<'a> Run<'a> {
         Wanted { pairs: self.wanted_xattrs(number, is_new), plain }
     }
 
-    fn keeps_powers(&self, number: u32) -> bool {
+    fn keeps_privileges(&self, number: u32) -> bool {
         let items = &self.plan.items;
         let mode = u32::from(items.get(number).mode);
         !self.options.untrusted.is_any() && self.resolver.keeps(items.owner(number), mode)

@@ -43,7 +43,7 @@ pub fn databases(plan: &RestorePlan) -> Vec<InUse> {
     // A log used by a running program is not a leftover, even if its database file is unchanged.
     let mut left = old_logs::find(plan);
     left.iter().flat_map(|one| &one.paths).for_each(|path| search.look(path.as_bytes()));
-    let tell = |(below, holder): (Vec<u8>, &Holder)| {
+    let describe = |(below, holder): (Vec<u8>, &Holder)| {
         let place = search.real(&below);
         let shown = show_path(place.as_os_str().as_bytes());
         let what = format!("{} (process {}) is using {shown}", holder.program, holder.process);
@@ -59,7 +59,7 @@ pub fn databases(plan: &RestorePlan) -> Vec<InUse> {
             },
         }
     };
-    let found = search.found.iter().map(|(below, holder)| (below.clone(), *holder)).map(tell);
+    let found = search.found.iter().map(|(below, holder)| (below.clone(), *holder)).map(describe);
     let mut all: Vec<InUse> = found.collect();
     left.retain(|one| !all.iter().any(|used| used.below == one.below));
     all.extend(left);

@@ -7,7 +7,7 @@ use std::sync::PoisonError;
 use crate::repo::tree::{Entry, EntryKind, LeftOut};
 use crate::restore::items::ROOT;
 use crate::restore::run::Run;
-use crate::restore::scope::lies_below;
+use crate::restore::scope::is_below;
 use crate::restore::selection::Verdict;
 use crate::restore::summary::{Incomplete, NAMED_MAX};
 use crate::restore::walk::{Frame, Walk};
@@ -59,7 +59,7 @@ impl Walk<'_> {
             let Some(path) = source.strip_prefix(&above).filter(|path| path.starts_with('/')) else {
                 continue;
             };
-            let is_in = |asked: &String| source == asked || lies_below(source.as_bytes(), asked.as_bytes());
+            let is_in = |asked: &String| source == asked || is_below(source.as_bytes(), asked.as_bytes());
             let is_asked = asked.is_empty() || asked.iter().any(is_in);
             let is_known = || self.found.incomplete.named.iter().any(|known| known.path == path);
             let is_selected = || self.patterns.verdict(path.as_bytes(), true, false) == Verdict::Selected;

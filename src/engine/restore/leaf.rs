@@ -41,7 +41,7 @@ impl Walk<'_> {
         let item = self.found.items.push(frame.item, entry, action)?;
         self.found.items.get_mut(item).replaces =
             there.as_ref().is_some_and(|stat| action == Action::Create || entry.kind != stat.kind);
-        self.found.grants_power |= is_device(entry.kind) || has_powers(entry);
+        self.found.grants_privileges |= is_device(entry.kind) || has_privileges(entry);
         let guarded = dir.zip(there.as_ref()).filter(|_| self.options.overwrite == Overwrite::Never);
         if action == Action::Kept
             || guarded.is_some_and(|(dir, stat)| self.keep_unless_remnant(item, entry, dir, stat))
@@ -73,7 +73,7 @@ impl Walk<'_> {
             return Ok(());
         }
         self.links.extend(identity.map(|identity| (identity, item)));
-        self.note_powers(entry);
+        self.note_stripped(entry);
         if let Some((identity, stat)) = identity.zip(there.clone())
             && stat.kind == FileKind::File
             && stat.nlink > 1
@@ -107,8 +107,8 @@ impl Walk<'_> {
     }
 
     /// Records that a file is restored without its setuid and setgid bits or capabilities.
-    fn note_powers(&mut self, entry: &Entry) {
-        if !has_powers(entry) || self.keeps_powers(entry) {
+    fn note_stripped(&mut self, entry: &Entry) {
+        if !has_privileges(entry) || self.keeps_privileges(entry) {
             return;
         }
         self.found.stripped += 1;
@@ -197,7 +197,7 @@ impl Walk<'_> {
 
     fn has_metadata(&self, entry: &Entry, stat: &Stat) -> bool {
         let (uid, gid) = self.resolver.resolve(&Owner::of(entry));
-        let mut mode = if self.keeps_powers(entry) { entry.mode } else { entry.mode & !0o6000 };
+        let mut mode = if self.keeps_privileges(entry) { entry.mode } else { entry.mode & !0o6000 };
         if !self.options.xattrs {
             mode = mode_without_acl(mode, &entry.xattrs);
         }
@@ -219,7 +219,7 @@ impl Walk<'_> {
     }
 
     /// True if a file gets back its setuid and setgid bits and capabilities.
-    fn keeps_powers(&self, entry: &Entry) -> bool {
+    fn keeps_privileges(&self, entry: &Entry) -> bool {
         !self.options.untrusted.is_any() && self.resolver.keeps(&Owner::of(entry), entry.mode)
     }
 
@@ -287,7 +287,7 @@ impl Walk<'_> {
 }
 
 /// True if restoring `entry` exactly could grant privileges to the snapshot's author.
-fn has_powers(entry: &Entry) -> bool {
+fn has_privileges(entry: &Entry) -> bool {
     entry.kind == EntryKind::File
         && (entry.mode & 0o6000 != 0 || entry.xattrs.iter().any(|(name, _)| name == b"security.capability"))
 }

@@ -11,7 +11,6 @@
 //! Prioritisation, drills and drill evidence belong to higher floors; printing belongs to `cli`.
 
 mod access;
-mod better;
 mod branch;
 mod cases;
 pub mod cold;
@@ -21,13 +20,14 @@ mod dirs;
 mod doubts;
 pub mod error;
 pub mod execute;
+mod fallback;
 mod fetch;
 mod finish;
+mod hard_links;
 pub mod in_use;
 pub mod incomplete;
 pub mod items;
 pub mod journal;
-mod kin;
 mod leaf;
 mod logs;
 mod nodes;

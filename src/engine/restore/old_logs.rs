@@ -51,7 +51,7 @@ pub fn find(plan: &RestorePlan) -> Vec<InUse> {
     }
     plan.deletions.iter().for_each(|deletion| drop(logs.remove(&deletion.path(items))));
     logs.retain(|_, main| restored.contains(main));
-    let tell = |(log, main): (Vec<u8>, Vec<u8>)| {
+    let describe = |(log, main): (Vec<u8>, Vec<u8>)| {
         let what = format!(
             "{} may have the newest changes of a database, and would be applied to the restored file",
             show_path(&log)
@@ -68,7 +68,7 @@ pub fn find(plan: &RestorePlan) -> Vec<InUse> {
         let [below, log] = [main, log].map(|path| String::from_utf8_lossy(&path).into_owned());
         InUse { paths: vec![below.clone(), log], below, what, next }
     };
-    logs.into_iter().map(tell).collect()
+    logs.into_iter().map(describe).collect()
 }
 
 fn has_changes(file: &Path, log: &[u8]) -> bool {

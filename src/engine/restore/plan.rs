@@ -38,7 +38,7 @@ pub struct RestorePlan {
     /// True if the restore creates the target.
     pub(in crate::restore) makes_target: bool,
     pub(in crate::restore) inherits_group: bool,
-    grants_power: bool,
+    grants_privileges: bool,
     pub(in crate::restore) journal: PathBuf,
     pub(in crate::restore) resumes: bool,
     pub(in crate::restore) cold: Vec<ColdPack>,
@@ -130,7 +130,7 @@ pub fn plan(
         root: root.filter(|_| makes_target),
         makes_target,
         inherits_group: inherits || found.inherits_group,
-        grants_power: found.grants_power,
+        grants_privileges: found.grants_privileges,
         journal,
         resumes: past.is_some(),
         cold: Vec::new(),
@@ -158,8 +158,8 @@ impl RestorePlan {
 
     /// True if the snapshot contains devices, setuid or setgid bits or file capabilities, which could grant
     /// privileges to its author.
-    pub fn grants_power(&self) -> bool {
-        self.grants_power
+    pub fn grants_privileges(&self) -> bool {
+        self.grants_privileges
     }
 
     /// Include patterns that match nothing in the snapshot.

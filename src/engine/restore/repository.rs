@@ -88,8 +88,8 @@ impl Source for RepositorySource<'_> {
         self.repository.read_chunk(ChunkKind::Data, id).ok()
     }
 
-    fn tells_warmth(&self) -> bool {
-        self.repository.tells_warmth()
+    fn reports_warmth(&self) -> bool {
+        self.repository.reports_warmth()
     }
 
     fn warmth(&self, packs: &[PackRef]) -> Result<Vec<Warmth>, SourceError> {

@@ -102,7 +102,7 @@ impl Walk<'_> {
         }
         let is_dir = kind == EntryKind::Dir;
         let asked = above.asked || self.paths.contains(&self.path);
-        let leads_there = is_dir && self.paths.iter().any(|path| lies_below(path, &self.path));
+        let leads_there = is_dir && self.paths.iter().any(|path| is_below(path, &self.path));
         if !asked && !leads_there {
             return None;
         }
@@ -110,7 +110,7 @@ impl Walk<'_> {
         let sourced = above.sourced || self.is_source_or_below(&full);
         let full = show_path(&full);
         let leads_to_source =
-            || self.origin.sources.iter().any(|source| lies_below(source.as_bytes(), full.as_bytes()));
+            || self.origin.sources.iter().any(|source| is_below(source.as_bytes(), full.as_bytes()));
         Some(Scope {
             asked,
             sourced,
@@ -129,12 +129,12 @@ impl Walk<'_> {
         // Snapshots record their sources in escaped display form.
         let path = show_path(path);
         let sources = self.origin.sources.iter().map(|source| source.trim_end_matches('/'));
-        sources.into_iter().any(|source| source == path || lies_below(path.as_bytes(), source.as_bytes()))
+        sources.into_iter().any(|source| source == path || is_below(path.as_bytes(), source.as_bytes()))
     }
 }
 
 /// True if `path` is strictly below `directory`, where an empty string also means `/`.
-pub(super) fn lies_below(path: &[u8], directory: &[u8]) -> bool {
+pub(super) fn is_below(path: &[u8], directory: &[u8]) -> bool {
     path.strip_prefix(directory).is_some_and(|rest| rest.len() > 1 && rest.starts_with(b"/"))
 }
 

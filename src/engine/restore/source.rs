@@ -66,7 +66,7 @@ pub trait Source: Sync {
         None
     }
     /// True if the store reports which packs must be warmed up before reading.
-    fn tells_warmth(&self) -> bool {
+    fn reports_warmth(&self) -> bool {
         false
     }
     /// Reports for each of `packs` whether it can be read now.

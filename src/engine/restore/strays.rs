@@ -12,7 +12,7 @@ use crate::repo::sqlite::main_of;
 use crate::repo::tree::{Entry, LeftOut};
 use crate::restore::error::RestoreError;
 use crate::restore::items::Deletion;
-use crate::restore::scope::lies_below;
+use crate::restore::scope::is_below;
 use crate::restore::walk::{Frame, Walk};
 use crate::sys::dir::{DirHandle, Listed, scan};
 use crate::sys::error::show_path;
@@ -68,7 +68,7 @@ impl Walk<'_> {
             return Ok(());
         }
         if let Some(boundary) = frame.boundary {
-            self.tell_boundary(boundary);
+            self.warn_of_boundary(boundary);
             return Ok(());
         }
         if self.was_missing() {
@@ -133,7 +133,7 @@ impl Walk<'_> {
         let stat = listed.stat;
         if begins_another(&stat, place.stat) {
             let boundary = self.boundary();
-            self.tell_boundary(boundary);
+            self.warn_of_boundary(boundary);
             return false;
         }
         // An unreadable directory cannot be removed either; the attempt will report why.
@@ -170,7 +170,7 @@ impl Walk<'_> {
     /// sources.
     fn was_missing(&self) -> bool {
         let path = show_path(&self.full_path());
-        let is_in = |source: &String| path == *source || lies_below(path.as_bytes(), source.as_bytes());
+        let is_in = |source: &String| path == *source || is_below(path.as_bytes(), source.as_bytes());
         self.origin.missing.iter().any(is_in)
     }
 
@@ -185,7 +185,7 @@ impl Walk<'_> {
         self.boundaries.len() - 1
     }
 
-    fn tell_boundary(&mut self, boundary: usize) {
+    fn warn_of_boundary(&mut self, boundary: usize) {
         let (path, is_told) = &mut self.boundaries[boundary];
         if !std::mem::replace(is_told, true) {
             let path = show_path(path);

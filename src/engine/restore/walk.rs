@@ -54,7 +54,7 @@ pub struct Found {
     /// True if a directory at the target passes its group on to new files.
     pub inherits_group: bool,
     /// True if something in the snapshot could grant privileges to its author.
-    pub grants_power: bool,
+    pub grants_privileges: bool,
     /// Requested entries that the backup could not read.
     pub incomplete: Incomplete,
     /// Number of entries with attributes that only root can set, if this process does not run as root.

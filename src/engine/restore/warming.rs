@@ -83,7 +83,7 @@ fn warm_once(
     warming.monitor.event(Event::Stage("warming up"));
     match warming.command {
         // If the store gives no information, any pack may be cold.
-        Some(command) if !source.tells_warmth() && !read.is_empty() => {
+        Some(command) if !source.reports_warmth() && !read.is_empty() => {
             return Ok(command(&read.iter().map(|pack| pack.name).collect::<Vec<_>>())?);
         }
         Some(command) if cold.iter().any(|pack| !pack.is_warming) => command(&names(cold))?,

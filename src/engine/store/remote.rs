@@ -74,7 +74,7 @@ pub struct RemoteStore {
     upload: Option<Bandwidth>,
     download: Option<Bandwidth>,
     has_answered: AtomicBool,
-    has_told: AtomicBool,
+    has_notified: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -113,7 +113,7 @@ impl RemoteStore {
             clock,
             random,
             has_answered: AtomicBool::new(false),
-            has_told: AtomicBool::new(false),
+            has_notified: AtomicBool::new(false),
         }
     }
 
@@ -167,7 +167,7 @@ impl RemoteStore {
         }
         if !matches!(result, Err(StoreError::Io { .. })) {
             self.has_answered.store(true, Ordering::Relaxed);
-            self.has_told.store(false, Ordering::Relaxed);
+            self.has_notified.store(false, Ordering::Relaxed);
         }
         connection.leave(&result);
         result
@@ -180,7 +180,7 @@ impl RemoteStore {
         received: fn(&T) -> u64,
         operation: impl Fn() -> StoreFuture<'a, T> + Send + 'a,
     ) -> StoreFuture<'a, T> {
-        self.tell_if_silent(Box::pin(async move {
+        self.notify_if_slow(Box::pin(async move {
             let mut tries = self.tries();
             loop {
                 let begun = operation();
@@ -221,7 +221,7 @@ impl RemoteStore {
     }
 
     /// Runs `work`, and notifies the user if the store's first answer is slow to arrive.
-    fn tell_if_silent<'a, T: Send + 'a>(&'a self, mut work: StoreFuture<'a, T>) -> StoreFuture<'a, T> {
+    fn notify_if_slow<'a, T: Send + 'a>(&'a self, mut work: StoreFuture<'a, T>) -> StoreFuture<'a, T> {
         if self.has_answered.load(Ordering::Relaxed) {
             return work;
         }
@@ -230,16 +230,16 @@ impl RemoteStore {
                 return done;
             }
             if !self.has_answered.load(Ordering::Relaxed) {
-                self.tell(|| format!("waiting for {}, which has not answered yet", self.location()));
+                self.notify(|| format!("waiting for {}, which has not answered yet", self.location()));
             }
             work.await
         })
     }
 
     /// Notifies the user, at most once until the store answers again.
-    fn tell(&self, text: impl FnOnce() -> String) {
+    fn notify(&self, text: impl FnOnce() -> String) {
         if let Some(notice) =
-            self.tuning.notice.as_ref().filter(|_| !self.has_told.swap(true, Ordering::Relaxed))
+            self.tuning.notice.as_ref().filter(|_| !self.has_notified.swap(true, Ordering::Relaxed))
         {
             (notice.0)(&text());
         }
@@ -339,7 +339,7 @@ impl Attempts<'_> {
         }
         if has_answered && passed >= SILENCE_MAX && matches!(error, StoreError::Io { .. }) {
             let limit = duration::spell(tuning.retry_deadline);
-            self.store.tell(|| format!("{}; trying again for up to {limit}", chain(error)));
+            self.store.notify(|| format!("{}; trying again for up to {limit}", chain(error)));
         }
         self.made += 1;
         tuning.counters.note(|counts| {
@@ -388,7 +388,7 @@ impl Store for RemoteStore {
 
     fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
         let task = self.sending(Action::Create, key, &body);
-        self.tell_if_silent(Box::pin(async move {
+        self.notify_if_slow(Box::pin(async move {
             let mut tries = self.tries();
             let mut doubt: Option<StoreError> = None;
             loop {

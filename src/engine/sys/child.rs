@@ -167,7 +167,7 @@ mod tests {
 
     fn sh(script: &str, environment: &Environment, interrupt: &Interrupt) -> Ending {
         let environment = environment.clone();
-        let program = Invocation { environment, is_in_sight: true, ..Invocation::shell(script) };
+        let program = Invocation { environment, inherits_output: true, ..Invocation::shell(script) };
         program.run(Input::Nothing, Some(interrupt)).unwrap().ending
     }
 

@@ -44,7 +44,7 @@ pub struct Invocation {
     /// Maximum bytes of standard output to keep (default `OUTPUT_MAX_BYTES`). The rest is discarded.
     pub output_max_bytes: Option<usize>,
     /// The program inherits our standard output and error, so nothing is captured.
-    pub is_in_sight: bool,
+    pub inherits_output: bool,
 }
 
 pub enum Input<'a> {
@@ -181,7 +181,7 @@ impl Invocation {
         }
         let stdin = if matches!(input, Input::Nothing) { Stdio::null() } else { Stdio::piped() };
         command.stdin(stdin).process_group(0);
-        if !self.is_in_sight {
+        if !self.inherits_output {
             command.stdout(Stdio::piped()).stderr(Stdio::piped());
         }
         command

@@ -153,10 +153,10 @@ impl Dialogue {
     }
 
     fn failure(&mut self, what: &str) -> io::Error {
-        let said = self.last_words();
-        io::Error::other(match said.trim() {
+        let last_words = self.last_words();
+        io::Error::other(match last_words.trim() {
             "" => format!("{} {what}", self.program),
-            said => format!("{} {what}: {said}", self.program),
+            last_words => format!("{} {what}: {last_words}", self.program),
         })
     }
 

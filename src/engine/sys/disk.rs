@@ -62,12 +62,12 @@ pub fn disk(name: &str) -> Option<Disk> {
     }
     let udev = read(&sys.join("dev"))
         .and_then(|number| fs::read_to_string(format!("/run/udev/data/b{number}")).ok());
-    let told = |key: &str| {
+    let reported = |key: &str| {
         let line = udev.as_deref()?.lines().find_map(|line| line.strip_prefix(key))?;
         Some(line.trim().to_owned()).filter(|text| !text.is_empty())
     };
-    let wwn = told("E:ID_WWN_WITH_EXTENSION=").or_else(|| told("E:ID_WWN="));
-    let serial = told("E:ID_SERIAL_SHORT=");
+    let wwn = reported("E:ID_WWN_WITH_EXTENSION=").or_else(|| reported("E:ID_WWN="));
+    let serial = reported("E:ID_SERIAL_SHORT=");
     let mut partitions: Vec<String> = fs::read_dir(&sys)
         .into_iter()
         .flatten()

@@ -38,8 +38,8 @@ fn holder(process: u32) -> Holder {
     let open = fs::read_dir(format!("{place}/fd")).into_iter().flatten().flatten();
     let open = open.filter(|entry| entry.file_name().to_str().is_some_and(is_other));
     let writes = |entry: &DirEntry| {
-        let told = fs::read_to_string(format!("{place}/fdinfo/{}", entry.file_name().display()));
-        let flags = told
+        let fd_info = fs::read_to_string(format!("{place}/fdinfo/{}", entry.file_name().display()));
+        let flags = fd_info
             .unwrap_or_default()
             .lines()
             .find_map(|line| Some(line.strip_prefix("flags:")?.trim().to_owned()));

@@ -278,7 +278,7 @@ impl HttpClient {
                 HttpError::Timeout { place, limit: limit.min(self.options.total_limit), is_connected }
             }
             Error::HostNotFound => HttpError::Resolve { place, why: "the name has no address".into() },
-            Error::Other(inner) if inner.is::<NoName>() => {
+            Error::Other(inner) if inner.is::<ResolveError>() => {
                 HttpError::Resolve { place, why: inner.to_string() }
             }
             Error::Io(error) if !is_connected => HttpError::Connect { place, why: error.to_string() },
@@ -395,12 +395,12 @@ struct Names(DefaultResolver);
 
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
-struct NoName(io::Error);
+struct ResolveError(io::Error);
 
 impl Resolver for Names {
     fn resolve(&self, uri: &Uri, config: &Config, limit: NextTimeout) -> Result<ResolvedSocketAddrs, Error> {
         self.0.resolve(uri, config, limit).map_err(|error| match error {
-            Error::Io(error) => Error::Other(Box::new(NoName(error))),
+            Error::Io(error) => Error::Other(Box::new(ResolveError(error))),
             error => error,
         })
     }

@@ -216,11 +216,12 @@ pub fn verify(bytes: &[u8], place: &str) -> Result<Contents, JournalError> {
 fn parse(text: &[u8], previous: &Hash, number: u64) -> Result<(Record, Hash), &'static str> {
     let split = text.len().checked_sub(HASH_FIELD_BYTES).ok_or("is too short")?;
     let (hashed, field) = text.split_at(split);
-    let told = field.strip_prefix(HASH_FIELD.as_bytes()).and_then(|rest| rest.strip_suffix(b"\"}"));
-    let told = told.and_then(|digits| std::str::from_utf8(digits).ok()).and_then(hex::decode::<HASH_BYTES>);
+    let recorded = field.strip_prefix(HASH_FIELD.as_bytes()).and_then(|rest| rest.strip_suffix(b"\"}"));
+    let recorded =
+        recorded.and_then(|digits| std::str::from_utf8(digits).ok()).and_then(hex::decode::<HASH_BYTES>);
     let hash = *blake3::hash(hashed).as_bytes();
-    match told {
-        Some(told) if told == hash => {}
+    match recorded {
+        Some(recorded) if recorded == hash => {}
         Some(_) => return Err("does not match its hash"),
         None => return Err("does not end in a hash"),
     }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use crate::sys::error::SysResult;
 
 /// Longest wait for a descriptor.
-const PATIENCE: Duration = Duration::from_secs(60);
+const WAIT_MAX: Duration = Duration::from_secs(60);
 /// Pause between two attempts.
 const PAUSE: Duration = Duration::from_millis(5);
 
@@ -15,7 +15,7 @@ pub fn patiently<T>(mut open: impl FnMut() -> SysResult<T>) -> SysResult<T> {
     let mut waited = Duration::ZERO;
     loop {
         match open() {
-            Err(error) if error.is_out_of_descriptors() && waited < PATIENCE => {
+            Err(error) if error.is_out_of_descriptors() && waited < WAIT_MAX => {
                 thread::sleep(PAUSE);
                 waited += PAUSE;
             }

@@ -93,12 +93,12 @@ pub fn with_variables(marks: &[String]) -> Vec<u32> {
     let own = id();
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let pids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
-    let is_meant = |pid: &u32| {
+    let is_selected = |pid: &u32| {
         let environment = fs::read(format!("/proc/{pid}/environ")).unwrap_or_default();
         let has = |mark: &String| environment.split(|byte| *byte == 0).any(|line| line == mark.as_bytes());
         *pid != own && marks.iter().all(has)
     };
-    pids.filter(is_meant).collect()
+    pids.filter(is_selected).collect()
 }
 
 #[cfg(test)]

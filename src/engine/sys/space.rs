@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::sys::error::{SysError, SysResult};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Free {
+pub struct FreeSpace {
     /// The device number of the file system.
     pub device: u64,
     pub bytes: u64,
@@ -15,11 +15,11 @@ pub struct Free {
 }
 
 /// The free space of the file system that contains `path`, which must exist.
-pub fn free(path: &Path) -> SysResult<Free> {
+pub fn free(path: &Path) -> SysResult<FreeSpace> {
     let failed = |error: std::io::Error| SysError::at("look at the file system of", path, error);
     let device = std::fs::metadata(path).map_err(failed)?.dev();
     let found = rustix::fs::statvfs(path).map_err(|error| failed(error.into()))?;
-    Ok(Free {
+    Ok(FreeSpace {
         device,
         bytes: found.f_bavail.saturating_mul(found.f_frsize),
         inodes: (found.f_files > 0).then_some(found.f_favail),

@@ -138,7 +138,7 @@ fn serve() -> io::Result<()> {
     let mut out = io::stdout();
     out.write_all(b"armed\n").and_then(|()| out.flush())?;
     let cause = wait(&mut input, deadline)?;
-    let report = Report { cause, failures: carry_out(&order) };
+    let report = Report { cause, failures: execute(&order) };
     let mut answer = serde_json::to_vec(&report)?;
     answer.push(b'\n');
     out.write_all(&answer).and_then(|()| out.flush())
@@ -168,7 +168,7 @@ fn wait(input: &mut BufReader<io::Stdin>, deadline: Instant) -> io::Result<Cause
     }
 }
 
-fn carry_out(order: &Order) -> Vec<String> {
+fn execute(order: &Order) -> Vec<String> {
     let mut failures = Vec::new();
     for script in &order.commands {
         let mut last = None;

@@ -31,10 +31,10 @@ pub struct Limits {
 pub fn check(health: &Health, limits: Limits) -> (State, String) {
     let age = |job: &JobHealth| Some((health.time.seconds - job.backed_up?.seconds).max(0));
     let mut state = State::Ok;
-    let mut said = Vec::new();
+    let mut sentences = Vec::new();
     for problem in &health.problems {
         state = state.max(if problem.is_critical { State::Critical } else { State::Warning });
-        said.push(format!("{}: {}", problem.about, problem.text));
+        sentences.push(format!("{}: {}", problem.about, problem.text));
     }
     for job in &health.jobs {
         let is_over = |limit: Option<Duration>| {
@@ -46,7 +46,7 @@ pub fn check(health: &Health, limits: Limits) -> (State, String) {
             _ => continue,
         };
         state = state.max(found);
-        said.push(match job.backed_up {
+        sentences.push(match job.backed_up {
             Some(time) => format!("{}: the last backup is {} old", job.job, ago(time, health.time)),
             None => format!("{}: there is no backup yet", job.job),
         });
@@ -54,12 +54,12 @@ pub fn check(health: &Health, limits: Limits) -> (State, String) {
     if health.jobs.is_empty() {
         return (State::Unknown, line(State::Unknown, "there is no job to check"));
     }
-    if said.is_empty() {
+    if sentences.is_empty() {
         let each = |job: &JobHealth| {
             let when = job.backed_up.map_or("never".into(), |time| format!("{} ago", ago(time, health.time)));
             format!("{} backed up {when}", job.job)
         };
-        said = health.jobs.iter().map(each).collect();
+        sentences = health.jobs.iter().map(each).collect();
     }
     let data = health.jobs.iter().flat_map(|job| {
         let limit =
@@ -72,7 +72,7 @@ pub fn check(health: &Health, limits: Limits) -> (State, String) {
         age.into_iter().chain(size)
     });
     let data = data.collect::<Vec<_>>().join(" ");
-    (state, format!("{} | {data}", line(state, &said.join("; "))))
+    (state, format!("{} | {data}", line(state, &sentences.join("; "))))
 }
 
 /// One line without `|`, which would start the performance data.

@@ -6,7 +6,7 @@
 use serde_json::{Value, json};
 
 use crate::notify::channel::{
-    Attempt, Message, Verdict, cut_bytes, cut_chars, cut_utf16, json as json_body, judge, said,
+    Attempt, Message, Verdict, cut_bytes, cut_chars, cut_utf16, json as json_body, judge, response_text,
 };
 use crate::notify::event::{Action, Severity};
 use crate::notify::model::{ChannelKind, SecretSource};
@@ -63,7 +63,7 @@ pub fn slack(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -
     let answer = attempt.ask(&json_body(HttpRequest::new("POST", url.expose()), &body))?;
     let text = answer.text();
     if !answer.is_success() && SLACK_FINAL.iter().any(|word| text.contains(word)) {
-        return Ok(Verdict::Refused(said(&answer)));
+        return Ok(Verdict::Refused(response_text(&answer)));
     }
     Ok(judge(&answer, message.now))
 }

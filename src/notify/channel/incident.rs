@@ -6,7 +6,9 @@
 use serde_json::json;
 
 use crate::notify::channel::chat::text_at;
-use crate::notify::channel::{Attempt, Message, Verdict, cut_chars, json as json_body, judge, percent, said};
+use crate::notify::channel::{
+    Attempt, Message, Verdict, cut_chars, json as json_body, judge, percent, response_text,
+};
 use crate::notify::event::{Action, Severity};
 use crate::notify::model::SecretSource;
 use crate::sys::http::HttpRequest;
@@ -106,7 +108,7 @@ pub fn opsgenie(
     let answer = attempt.ask(&json_body(request, &body))?;
     // If somebody has already closed and deleted the alert, there is nothing left to do.
     if answer.status == 404 && matches!(message.action, Action::Acknowledge | Action::Resolve) {
-        return Ok(Verdict::Delivered(Some(said(&answer))));
+        return Ok(Verdict::Delivered(Some(response_text(&answer))));
     }
     Ok(match judge(&answer, message.now) {
         Verdict::Delivered(_) => Verdict::Delivered(text_at(&answer, &["requestId"])),

@@ -237,7 +237,7 @@ impl Attempt<'_> {
 /// The default handling of HTTP statuses: 2xx is success; 408, 425, 429 and 5xx are retried; 3xx and other
 /// 4xx are permanent failures.
 pub fn judge(answer: &HttpAnswer, now: Timestamp) -> Verdict {
-    let why = said(answer);
+    let why = response_text(answer);
     match answer.status {
         200..=299 => Verdict::Delivered(None),
         408 | 425 | 429 | 500..=599 => Verdict::Later(answer.retry_after(now.seconds), why),
@@ -246,7 +246,7 @@ pub fn judge(answer: &HttpAnswer, now: Timestamp) -> Verdict {
 }
 
 /// The response's status and the start of its body, on one line.
-pub fn said(answer: &HttpAnswer) -> String {
+pub fn response_text(answer: &HttpAnswer) -> String {
     let text = answer.text();
     let line: String = text.split_whitespace().collect::<Vec<_>>().join(" ");
     let line: String = line.chars().filter(|c| !c.is_control()).collect();

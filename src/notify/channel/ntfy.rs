@@ -66,10 +66,10 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
     } else if let Some(ack_topic) = ack_topic.as_ref().filter(|_| is_open) {
         let ack_topic = attempt.secret(ack_topic)?;
         let name = message.contact.and_then(|contact| contact.full_name.clone()).unwrap_or_default();
-        let said = format!("lifeboat-ack {} {} {name}", message.event.id, message.token);
+        let ack_text = format!("lifeboat-ack {} {} {name}", message.event.id, message.token);
         let mut action = json!({
             "action": "http", "label": "Acknowledge", "method": "POST", "clear": true,
-            "url": format!("{base}/{}", ack_topic.expose()), "body": said.trim_end(),
+            "url": format!("{base}/{}", ack_topic.expose()), "body": ack_text.trim_end(),
         });
         if let Some(token) = ack_token {
             let token = attempt.secret(token)?;
@@ -94,16 +94,16 @@ pub fn acks(attempt: &Attempt<'_>, since: i64) -> Result<Vec<Ack>, Verdict> {
     let url = format!("{base}/{}/json?poll=1&since={since}", topic.expose());
     let answer = attempt.ask(&authorize(attempt, HttpRequest::new("GET", url))?)?;
     if !answer.is_success() {
-        return Err(Verdict::Later(None, super::said(&answer)));
+        return Err(Verdict::Later(None, super::response_text(&answer)));
     }
     let text = answer.text();
     let messages = text.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok());
-    let said = messages.filter_map(|message| Some(message.get("message")?.as_str()?.to_owned()));
-    Ok(said.filter_map(|said| parse_ack(&said)).take(ACKS_MAX).collect())
+    let ack_text = messages.filter_map(|message| Some(message.get("message")?.as_str()?.to_owned()));
+    Ok(ack_text.filter_map(|ack_text| parse_ack(&ack_text)).take(ACKS_MAX).collect())
 }
 
-fn parse_ack(said: &str) -> Option<Ack> {
-    let mut words = said.strip_prefix("lifeboat-ack ")?.splitn(3, ' ');
+fn parse_ack(ack_text: &str) -> Option<Ack> {
+    let mut words = ack_text.strip_prefix("lifeboat-ack ")?.splitn(3, ' ');
     let (id, token) = (words.next()?.to_owned(), words.next()?.to_owned());
     let by = words.next().map(|name| cut_chars(name.trim(), 100)).filter(|name| !name.is_empty());
     Some(Ack { id, token, by })

@@ -1,6 +1,6 @@
 //! Healthchecks pings, sent when a job starts or ends, and for other messages.
 
-use crate::notify::channel::{Attempt, Message, Verdict, cut_bytes, judge, said};
+use crate::notify::channel::{Attempt, Message, Verdict, cut_bytes, judge, response_text};
 use crate::notify::event::Outcome;
 use crate::notify::model::SecretSource;
 use crate::sys::http::HttpRequest;
@@ -26,7 +26,7 @@ pub fn send(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) ->
         .body("text/plain; charset=utf-8", cut_bytes(&message.whole(), BODY_MAX_BYTES));
     let answer = attempt.ask(&request)?;
     Ok(match answer.status {
-        409 => Verdict::Refused(format!("{}: several checks have this slug", said(&answer))),
+        409 => Verdict::Refused(format!("{}: several checks have this slug", response_text(&answer))),
         // For an unknown check, servers return 200 with this text.
         200 if answer.text().contains("(not found)") => Verdict::Refused("there is no such check".into()),
         200 if answer.text().contains("(rate limited)") => Verdict::Later(None, "rate limited".into()),

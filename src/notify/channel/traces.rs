@@ -4,7 +4,7 @@
 use serde_json::{Value, json};
 
 use crate::base::time::Timestamp;
-use crate::notify::channel::{Attempt, Message, Verdict, json as with_json, said};
+use crate::notify::channel::{Attempt, Message, Verdict, json as with_json, response_text};
 use crate::notify::event::{Event, Outcome};
 use crate::notify::model::SecretSource;
 use crate::sys::http::HttpRequest;
@@ -32,8 +32,10 @@ pub fn send(
             None => Verdict::Delivered(None),
         },
         // The specification lists these statuses as retryable; all others are permanent failures.
-        429 | 502 | 503 | 504 => Verdict::Later(answer.retry_after(message.now.seconds), said(&answer)),
-        _ => Verdict::Refused(said(&answer)),
+        429 | 502 | 503 | 504 => {
+            Verdict::Later(answer.retry_after(message.now.seconds), response_text(&answer))
+        }
+        _ => Verdict::Refused(response_text(&answer)),
     })
 }
 

@@ -7,7 +7,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use ring::hmac;
 
-use crate::notify::channel::{Attempt, Message, Verdict, judge, said};
+use crate::notify::channel::{Attempt, Message, Verdict, judge, response_text};
 use crate::notify::model::ChannelKind;
 use crate::sys::http::HttpRequest;
 
@@ -34,9 +34,9 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
     }
     let answer = attempt.ask(&request.body("application/json", body))?;
     Ok(match answer.status {
-        410 => Verdict::Gone(format!("{}: the receiver wants no more messages", said(&answer))),
+        410 => Verdict::Gone(format!("{}: the receiver wants no more messages", response_text(&answer))),
         // Only these statuses refuse the message itself. Others may come from a proxy or during a deployment.
-        400 | 401 | 403 | 404 | 405 | 413 | 415 | 422 => Verdict::Refused(said(&answer)),
+        400 | 401 | 403 | 404 | 405 | 413 | 415 | 422 => Verdict::Refused(response_text(&answer)),
         200..=299 => Verdict::Delivered(None),
         _ => match judge(&answer, message.now) {
             Verdict::Refused(why) => Verdict::Later(None, why),

@@ -30,17 +30,22 @@ use crate::system::action::{Action, Check, CommandLine, Operation, Place, Stage,
 use crate::text::format::counted;
 
 /// Maximum failed files listed by name.
-const TOLD: usize = 5;
+const LISTED_MAX: usize = 5;
 
 /// How a step was completed and how much work it took.
-pub struct Acted {
+pub struct StepResult {
     pub how: Completion,
     pub observation: Option<Observation>,
 }
 
 impl Shared<'_> {
     /// Executes `step`, or its fallback `instead`. `in_doubt` means an earlier attempt was interrupted.
-    pub fn act(&self, step: &Step, instead: Option<&Action>, in_doubt: bool) -> Result<Acted, StepError> {
+    pub fn act(
+        &self,
+        step: &Step,
+        instead: Option<&Action>,
+        in_doubt: bool,
+    ) -> Result<StepResult, StepError> {
         let begun = Instant::now();
         let content = &self.context.plan.content;
         if in_doubt {
@@ -66,7 +71,7 @@ impl Shared<'_> {
             load,
             seconds: begun.elapsed().as_secs_f64(),
         });
-        Ok(Acted { how, observation })
+        Ok(StepResult { how, observation })
     }
 
     fn action(&self, step: &Step, action: &Action, in_doubt: bool) -> Result<Completion, StepError> {
@@ -141,12 +146,12 @@ impl Shared<'_> {
 
     /// A runner for commands on the host itself, regardless of the target.
     fn outside<'s>(&'s self, step: Option<&'s Step>) -> Runner<'s> {
-        Runner { shared: self, step, confinement: None, heeds_interrupt: true }
+        Runner { shared: self, step, confinement: None, is_interruptible: true }
     }
 
     /// A runner for undoing volatile steps. It ignores interrupts and runs outside any sandbox.
     pub fn at_the_end(&self) -> Runner<'_> {
-        Runner { heeds_interrupt: false, ..self.outside(None) }
+        Runner { is_interruptible: false, ..self.outside(None) }
     }
 
     /// The namespaces for the plan's commands; `None` unless the target is a sandbox. They are created on
@@ -243,7 +248,7 @@ impl Shared<'_> {
         let source = RepositorySource::new(context.indexed)?;
         let origin = origin_of(&self.outside(Some(step)).snapshot()?)?;
         // Each step has its own journals, so that two steps never share one.
-        let state = keep::passing(context.state_dir, &context.plan.id);
+        let state = keep::journals_of_run(context.state_dir, &context.plan.id);
         let mut options = files::options(root, files, &state, context.indexed, context.memory_limit);
         if context.plan.content.target.kind == TargetKind::Sandbox && !files::takes_devices(root.as_ref())? {
             options.without_devices = true;
@@ -258,10 +263,10 @@ impl Shared<'_> {
         let done = execute(&source, &planned, &options, context.monitor, context.interrupt);
         let summary = done.map_err(restore_failure)?;
         judge(&summary)?;
-        for warning in summary.warnings.iter().take(TOLD) {
+        for warning in summary.warnings.iter().take(LISTED_MAX) {
             context.operator.note(&format!("{}: {warning}", step.id));
         }
-        for entry in summary.incomplete.iter().take(TOLD) {
+        for entry in summary.incomplete.iter().take(LISTED_MAX) {
             context.operator.note(&format!("{}: {} is incomplete: {}", step.id, entry.path, entry.why));
         }
         if summary.incomplete_count > 0 {
@@ -304,7 +309,7 @@ fn judge(summary: &RestoreSummary) -> Result<(), StepError> {
         .failed
         .iter()
         .chain(&summary.refusals)
-        .take(TOLD)
+        .take(LISTED_MAX)
         .map(|failure| format!("{}: {}", failure.path, failure.why))
         .collect();
     let count = summary.failed.len() as u64 + summary.refused;

@@ -12,15 +12,15 @@ pub fn choose(plan: &Plan, options: &Options) -> Result<BTreeSet<String>, PlanEr
     let mut chosen: BTreeSet<String> = if options.only.is_empty() {
         steps.iter().map(|step| step.id.clone()).collect()
     } else {
-        all_meant(plan, &options.only)?
+        all_selected(plan, &options.only)?
     };
     if let Some(name) = &options.from {
-        let first = meant(plan, name)?;
+        let first = selected(plan, name)?;
         let place = steps.iter().position(|step| first.contains(&step.id)).unwrap_or(0);
         chosen.retain(|id| steps[place..].iter().any(|step| step.id == *id));
     }
     if let Some(name) = &options.until {
-        let last = meant(plan, name)?;
+        let last = selected(plan, name)?;
         let place = steps.iter().rposition(|step| last.contains(&step.id)).unwrap_or(0);
         chosen.retain(|id| steps[..=place].iter().any(|step| step.id == *id));
     }
@@ -32,21 +32,21 @@ pub fn choose(plan: &Plan, options: &Options) -> Result<BTreeSet<String>, PlanEr
 }
 
 /// The ids of the steps that any of `names` selects.
-pub fn all_meant(plan: &Plan, names: &[String]) -> Result<BTreeSet<String>, PlanError> {
-    let named: Result<Vec<_>, PlanError> = names.iter().map(|name| meant(plan, name)).collect();
+pub fn all_selected(plan: &Plan, names: &[String]) -> Result<BTreeSet<String>, PlanError> {
+    let named: Result<Vec<_>, PlanError> = names.iter().map(|name| selected(plan, name)).collect();
     Ok(named?.into_iter().flatten().collect())
 }
 
 /// The ids of the steps that `name` selects: a step, a component, or a group.
-pub fn meant(plan: &Plan, name: &str) -> Result<BTreeSet<String>, PlanError> {
+pub fn selected(plan: &Plan, name: &str) -> Result<BTreeSet<String>, PlanError> {
     let group = |component: &str| {
         let part = plan.content.components.iter().find(|part| part.name == component);
         part.and_then(|part| part.group.as_deref()) == Some(name)
     };
-    let is_meant = |step: &&crate::plan::artefact::Step| {
+    let is_selected = |step: &&crate::plan::artefact::Step| {
         step.id == name || step.component == name || group(&step.component)
     };
     let found: BTreeSet<String> =
-        plan.content.steps.iter().filter(is_meant).map(|step| step.id.clone()).collect();
+        plan.content.steps.iter().filter(is_selected).map(|step| step.id.clone()).collect();
     if found.is_empty() { Err(PlanError::NoStep { name: name.to_owned() }) } else { Ok(found) }
 }

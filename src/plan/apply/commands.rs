@@ -38,7 +38,7 @@ pub struct Runner<'a> {
     /// The namespaces that isolate the commands, if any.
     pub confinement: Option<Arc<Confinement>>,
     /// Whether an interrupt stops the commands. False when releasing resources at the end of a run.
-    pub heeds_interrupt: bool,
+    pub is_interruptible: bool,
 }
 
 impl Runner<'_> {
@@ -46,7 +46,8 @@ impl Runner<'_> {
     pub fn run(&self, command: &CommandLine) -> Result<Finished, StepError> {
         let context = self.shared.context;
         let invocation = self.invocation(&self.shared.bound(command)?);
-        let run = |input: Input<'_>| invocation.run(input, self.heeds_interrupt.then_some(context.interrupt));
+        let run =
+            |input: Input<'_>| invocation.run(input, self.is_interruptible.then_some(context.interrupt));
         let finished = match &command.stdin {
             Stdin::Nothing => run(Input::Nothing)?,
             Stdin::Text(text) => run(Input::Bytes(text.as_bytes()))?,

@@ -165,19 +165,19 @@ fn is_still(
     own: &DiskIdentity,
     boot: Option<&str>,
 ) -> Result<(), String> {
-    let anew = "check which disk it is, then start over with --restart";
+    let start_over = "check which disk it is, then start over with --restart";
     let is_path_alone = wanted.is_anonymous();
     if is_path_alone && (boot.is_none() || begun.boot.as_deref() != boot) {
         return Err(format!(
             "it has no serial number, and the machine was restarted since the run began, so it may be \
-             another disk now; {anew}"
+             another disk now; {start_over}"
         ));
     }
     let was = &begun.identity;
     if was.is_unchanged(own) && (!is_path_alone || was.path == own.path) {
         Ok(())
     } else {
-        Err(format!("it is not the disk that this run began to overwrite ({was}); {anew}"))
+        Err(format!("it is not the disk that this run began to overwrite ({was}); {start_over}"))
     }
 }
 

@@ -30,7 +30,7 @@ pub const ID_LEN: usize = 64;
 const SHORT_LEN: usize = 12;
 
 /// The directory for the restore journals of a run in progress.
-pub fn passing(state_dir: &Path, plan: &str) -> PathBuf {
+pub fn journals_of_run(state_dir: &Path, plan: &str) -> PathBuf {
     directory(state_dir).join(&plan[..SHORT_LEN.min(plan.len())])
 }
 
@@ -41,7 +41,7 @@ pub fn open_journal(state_dir: &Path, plan: &str) -> PathBuf {
 
 /// Removes files that only an unfinished run needs.
 pub fn end(state_dir: &Path, plan: &str) -> Result<(), PlanError> {
-    gone(fs::remove_dir_all(passing(state_dir, plan)), &passing(state_dir, plan))
+    gone(fs::remove_dir_all(journals_of_run(state_dir, plan)), &journals_of_run(state_dir, plan))
 }
 
 /// Removes all but the newest runs of the plan `name`.
@@ -64,11 +64,11 @@ pub fn prune_runs(state_dir: &Path, name: &str) -> Result<(), PlanError> {
 /// The only part of a built plan that is read here.
 #[derive(Deserialize)]
 struct PlanName {
-    content: CalledContent,
+    content: PlanNameContent,
 }
 
 #[derive(Deserialize)]
-struct CalledContent {
+struct PlanNameContent {
     name: String,
 }
 
@@ -183,13 +183,13 @@ mod tests {
         create_private_dir(&plans).unwrap();
         (0..PLANS_KEPT + 4).for_each(|number| built(&plans, number, "web"));
         touch(&open_journal(dir.path(), &id(0)), "");
-        fs::create_dir(passing(dir.path(), &id(1))).unwrap();
+        fs::create_dir(journals_of_run(dir.path(), &id(1))).unwrap();
         record(&plans, "0000-a", &id(2), "web");
         let removed = prune_plans(dir.path(), "web").unwrap();
         assert_eq!(removed, [id(1), id(3)]);
         let there = |number: usize| plans.join(format!("{}.json", id(number))).exists();
         assert!(there(0) && !there(1) && there(2) && !there(3) && there(4));
-        assert!(!passing(dir.path(), &id(1)).exists());
+        assert!(!journals_of_run(dir.path(), &id(1)).exists());
     }
 
     #[test]

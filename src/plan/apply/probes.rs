@@ -34,7 +34,7 @@ const ANSWER_SHOWN_CHARS: usize = 200;
 /// Buffer size for comparing files.
 const COMPARED_BYTES: usize = 64 << 10;
 /// Maximum differences listed.
-const TOLD: usize = 5;
+const LISTED_MAX: usize = 5;
 
 /// Repeats a check until it succeeds or times out.
 pub fn verify(runner: &Runner<'_>, verify: &Verify) -> Result<(), StepError> {
@@ -158,11 +158,11 @@ fn compare_all(runner: &Runner<'_>, paths: &[Compared], exclude: &[String]) -> R
     if differences.is_empty() {
         return Ok(());
     }
-    let more = match differences.len().saturating_sub(TOLD) {
+    let more = match differences.len().saturating_sub(LISTED_MAX) {
         0 => String::new(),
         more => format!(" and {more} more"),
     };
-    differences.truncate(TOLD);
+    differences.truncate(LISTED_MAX);
     Err(StepError::failed(format!("different from the snapshot: {}{more}", differences.join(", "))))
 }
 

@@ -13,7 +13,7 @@ use crate::sys::disk;
 use crate::system::action::CommandLine;
 
 /// How long to wait for a detach to take effect, as another program may still be reading the image.
-const PATIENCE: Duration = Duration::from_secs(10);
+const WAIT_MAX: Duration = Duration::from_secs(10);
 /// The interval for polling a loop device.
 const PACE: Duration = Duration::from_millis(50);
 
@@ -26,7 +26,7 @@ pub fn release(shared: &Shared<'_>, progress: &Progress) -> Vec<String> {
         let touched = progress.times.contains_key(&step.id);
         let Work::Action(action) = &step.work else { continue };
         for command in action.release.iter().filter(|_| touched) {
-            warnings.extend(told(runner.succeed(command), &format!("releasing {}", step.id)));
+            warnings.extend(describe_failure(runner.succeed(command), &format!("releasing {}", step.id)));
         }
     }
     let attached = std::mem::take(&mut *lock(&shared.attached));
@@ -42,11 +42,11 @@ fn detach(runner: &Runner<'_>, device: &str) -> Option<String> {
     let image = image_of(device);
     let result = runner.succeed(&CommandLine::new(["losetup", "--detach", device]));
     if result.is_err() {
-        return told(result, &format!("detaching {device}"));
+        return describe_failure(result, &format!("detaching {device}"));
     }
     let (image, begun) = (image?, Instant::now());
     while image_of(device).as_ref() == Some(&image) {
-        if begun.elapsed() > PATIENCE {
+        if begun.elapsed() > WAIT_MAX {
             return Some(format!(
                 "{device} still holds the image {} because something else uses it, perhaps a mount in \
                  another namespace; do not copy or start the image until `losetup` no longer lists it",
@@ -63,7 +63,7 @@ fn image_of(device: &str) -> Option<PathBuf> {
 }
 
 /// Describes the failure of `what`, if it failed.
-pub fn told<T>(result: Result<T, StepError>, what: &str) -> Option<String> {
+pub fn describe_failure<T>(result: Result<T, StepError>, what: &str) -> Option<String> {
     match result.err()? {
         StepError::Failed { why, .. } => Some(format!("{what}: {why}")),
         StepError::Interrupted => Some(format!("{what}: interrupted")),

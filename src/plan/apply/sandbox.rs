@@ -67,7 +67,7 @@ const MOUNTED: &str = "{ at=$(findmnt -nvro SOURCE --mountpoint \"$0\" | tail -n
                        test \"$(cat \"/sys/class/block/${at##*/}/loop/backing_file\")\" = \
                        \"$(readlink -f \"$1\")\"; }";
 /// How long to wait for the namespaces to shut down.
-const PATIENCE: Duration = Duration::from_secs(30);
+const WAIT_MAX: Duration = Duration::from_secs(30);
 /// Capabilities that commands in a sandbox never have, not even as root.
 const WITHOUT: &str = "-mknod,-sys_rawio,-sys_module,-sys_boot,-sys_time,-syslog,-mac_admin,-audit_control";
 
@@ -99,14 +99,14 @@ impl Confinement {
         let mut line = String::new();
         let read = BufReader::new(stdout).read_line(&mut line);
         if read.is_err() || line.trim() != "ready" {
-            let mut said = String::new();
+            let mut first_line = String::new();
             // The holder failed to start. Collecting its error message is best effort.
             let _ = holder.kill();
             if let Some(mut stderr) = holder.stderr.take() {
-                let _ = io::Read::read_to_string(&mut stderr, &mut said);
+                let _ = io::Read::read_to_string(&mut stderr, &mut first_line);
             }
             let _ = holder.wait();
-            return Err(failed(said.trim().to_owned()));
+            return Err(failed(first_line.trim().to_owned()));
         }
         let children = format!("/proc/{0}/task/{0}/children", holder.id());
         let inside = std::fs::read_to_string(children).ok().and_then(|text| text.trim().parse().ok());
@@ -141,7 +141,7 @@ impl Confinement {
         let _ = self.holder.kill();
         let _ = self.holder.wait();
         let begun = Instant::now();
-        while process::is_alive(inside) && begun.elapsed() < PATIENCE {
+        while process::is_alive(inside) && begun.elapsed() < WAIT_MAX {
             std::thread::sleep(Duration::from_millis(10));
         }
         !process::is_alive(inside)

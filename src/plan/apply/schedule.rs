@@ -10,7 +10,7 @@ use std::thread::{self, Scope};
 use std::time::{Duration, Instant};
 
 use crate::plan::apply::Context;
-use crate::plan::apply::act::Acted;
+use crate::plan::apply::act::StepResult;
 use crate::plan::apply::log::{Completion, Known, Line};
 use crate::plan::apply::shared::Shared;
 use crate::plan::artefact::{Step, Work};
@@ -53,7 +53,7 @@ struct Answer {
     attempt: u32,
     began: f64,
     seconds: f64,
-    acted: Result<Acted, StepError>,
+    acted: Result<StepResult, StepError>,
 }
 
 /// Runs the steps in `chosen` that are not done, at most `parallel` at once.
@@ -67,14 +67,14 @@ pub struct Schedule<'a> {
 impl Schedule<'_> {
     /// Runs the selected steps, and keeps `progress` up to date.
     pub fn run(&self, progress: &mut Progress) -> Result<(), PlanError> {
-        let (tell, told) = mpsc::channel::<Answer>();
+        let (sender, told) = mpsc::channel::<Answer>();
         let mut error: Option<PlanError> = None;
         thread::scope(|scope| {
             let mut going = 0usize;
             loop {
                 while error.is_none() && going < self.context.plan.content.parallel {
                     let Some(step) = self.next(progress) else { break };
-                    match self.begin(scope, &tell, step, 1, Duration::ZERO, progress) {
+                    match self.begin(scope, &sender, step, 1, Duration::ZERO, progress) {
                         Ok(()) => going += 1,
                         Err(why) => error = Some(why),
                     }
@@ -88,7 +88,7 @@ impl Schedule<'_> {
                 match self.take(result, progress) {
                     Ok(None) => {}
                     Ok(Some((step, attempt, delay))) if error.is_none() => {
-                        match self.begin(scope, &tell, step, attempt, delay, progress) {
+                        match self.begin(scope, &sender, step, attempt, delay, progress) {
                             Ok(()) => going += 1,
                             Err(why) => error = Some(why),
                         }
@@ -156,7 +156,7 @@ impl Schedule<'_> {
     fn begin<'scope, 'env: 'scope>(
         &'env self,
         scope: &'scope Scope<'scope, 'env>,
-        tell: &Sender<Answer>,
+        sender: &Sender<Answer>,
         step: &'env Step,
         attempt: u32,
         delay: Duration,
@@ -166,7 +166,7 @@ impl Schedule<'_> {
         self.shared.note(&Line::Intent { step: step.id.clone(), attempt })?;
         progress.times.insert(step.id.clone(), (self.begun.elapsed().as_secs_f64(), f64::NAN));
         self.context.operator.begun(step, attempt);
-        let tell = tell.clone();
+        let sender = sender.clone();
         let has_failed = |id: &str| progress.endings.contains_key(&format!("{}/{id}", step.component));
         let instead = if let Work::Action(action) = &step.work { action.instead(has_failed) } else { None };
         scope.spawn(move || {
@@ -180,7 +180,7 @@ impl Schedule<'_> {
             };
             let (began, seconds, acted) = acted;
             // Sending can fail only if the scheduling loop panicked, since it waits for every worker.
-            let _ = tell.send(Answer { id: step.id.clone(), attempt, began, seconds, acted });
+            let _ = sender.send(Answer { id: step.id.clone(), attempt, began, seconds, acted });
         });
         Ok(())
     }
@@ -204,7 +204,7 @@ impl Schedule<'_> {
         let Answer { id, attempt, began, seconds, acted } = result;
         progress.times.insert(id.clone(), (began, began + seconds));
         match acted {
-            Ok(Acted { how, observation }) => {
+            Ok(StepResult { how, observation }) => {
                 let line = Line::Done { step: id.clone(), how, seconds, observation: observation.clone() };
                 self.shared.note(&line)?;
                 progress.observations.extend(observation);

@@ -121,7 +121,7 @@ impl<'a> Session<'a> {
             once: self.once(),
         };
         self.note(&line)?;
-        let repeat = choose::all_meant(context.plan, &context.options.repeat)?;
+        let repeat = choose::all_selected(context.plan, &context.options.repeat)?;
         self.assume_done()?;
         self.forget_volatile();
         self.needs_are_met()?;
@@ -161,7 +161,7 @@ impl<'a> Session<'a> {
 
     /// Applies `--assume-done`.
     fn assume_done(&mut self) -> Result<(), PlanError> {
-        for id in choose::all_meant(self.context.plan, &self.context.options.assume_done)? {
+        for id in choose::all_selected(self.context.plan, &self.context.options.assume_done)? {
             if is_done(&self.progress, &id) {
                 continue;
             }
@@ -233,11 +233,11 @@ impl<'a> Session<'a> {
             let is_ours = self.was_attached(&target.disk.name);
             let candidate = disks::examine(content, target, self.context.holds, begun, is_ours)?;
             let asked = Instant::now();
-            let said = self.context.options.confirmed.iter().any(|typed| candidate.is_named(typed));
-            if !said && !self.context.operator.confirm(&candidate) {
+            let is_confirmed = self.context.options.confirmed.iter().any(|typed| candidate.is_named(typed));
+            if !is_confirmed && !self.context.operator.confirm(&candidate) {
                 return Err(PlanError::Unconfirmed { disk: candidate.describe() });
             }
-            let waited_seconds = if said { 0.0 } else { asked.elapsed().as_secs_f64() };
+            let waited_seconds = if is_confirmed { 0.0 } else { asked.elapsed().as_secs_f64() };
             confirmed.push((candidate.describe(), waited_seconds));
         }
         for (disk, waited_seconds) in confirmed {
@@ -256,11 +256,11 @@ impl<'a> Session<'a> {
             return Ok(());
         }
         let asked = Instant::now();
-        let said = context.options.confirmed.iter().any(|typed| typed == machine);
-        if !said && !context.operator.confirm_system(machine, &changes) {
+        let is_confirmed = context.options.confirmed.iter().any(|typed| typed == machine);
+        if !is_confirmed && !context.operator.confirm_system(machine, &changes) {
             return Err(PlanError::UnconfirmedSystem { machine: machine.to_owned() });
         }
-        let waited_seconds = if said { 0.0 } else { asked.elapsed().as_secs_f64() };
+        let waited_seconds = if is_confirmed { 0.0 } else { asked.elapsed().as_secs_f64() };
         self.waited_seconds += waited_seconds;
         self.note(&Line::Confirmed { disk: machine.to_owned(), waited_seconds })
     }
@@ -308,7 +308,7 @@ impl<'a> Session<'a> {
         for (component, command) in &content.cleanup {
             if component.as_deref().is_none_or(is_begun) {
                 let result = shared.runner(None).and_then(|runner| runner.succeed(command));
-                self.warnings.extend(release::told(result, "cleanup"));
+                self.warnings.extend(release::describe_failure(result, "cleanup"));
             }
         }
     }

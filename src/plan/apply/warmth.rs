@@ -27,7 +27,7 @@ pub fn see<'s>(
     let names: BTreeSet<PackName> = steps.flat_map(Step::packs).map(|used| used.pack).collect();
     let source = RepositorySource::new(indexed)?;
     let has_command = warming.is_some_and(|warming| warming.command.is_some());
-    if names.is_empty() || !source.tells_warmth() && !has_command {
+    if names.is_empty() || !source.reports_warmth() && !has_command {
         return Ok(false);
     }
     let rows = indexed.index().packs();
@@ -35,7 +35,7 @@ pub fn see<'s>(
     let read: Vec<PackRef> = rows.map(|row| PackRef { name: row.name, sealed_len: row.sealed_len }).collect();
     let mut cold = find(&source, &read)?;
     let counts = ColdCounts::of(&cold);
-    if counts.packs == 0 && source.tells_warmth() {
+    if counts.packs == 0 && source.reports_warmth() {
         return Ok(false);
     }
     let Some(warming) = warming else { return Err(PlanError::Cold { counts }) };

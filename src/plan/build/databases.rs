@@ -36,31 +36,31 @@ const MYSQL_PORT: u16 = 3306;
 /// The steps of a `databases` component, one for each selected dump. Servers to start go into `servers`.
 pub fn steps(
     context: &Context<'_>,
-    making: &ComponentContext<'_>,
+    component_context: &ComponentContext<'_>,
     snapshot: &Snapshot,
     servers: &mut Vec<Throwaway>,
 ) -> Result<Vec<Step>, PlanError> {
-    let component = making.component;
+    let component = component_context.component;
     let is_method = |name: &str| component.method.as_deref() == Some(name);
     let (replace, resumes) = (is_method(REPLACE), is_method(RESUME));
     let dumps: Vec<&Attachment> =
         snapshot.attachments.iter().filter(|one| one.kind == KIND_DATABASE).collect();
     if let Some(missing) = component.only.iter().find(|name| dumps.iter().all(|dump| dump.name != **name)) {
         let there = dumps.iter().map(|dump| dump.name.as_str()).collect::<Vec<_>>().join(", ");
-        return Err(making.fault(format!("the snapshot has no dump {missing:?}; it has {there}")));
+        return Err(component_context.fault(format!("the snapshot has no dump {missing:?}; it has {there}")));
     }
-    let is_meant = |dump: &&&Attachment| component.selects(|name| name == dump.name);
+    let is_selected = |dump: &&&Attachment| component.selects(|name| name == dump.name);
     let mut steps = Vec::new();
-    for dump in dumps.iter().filter(is_meant) {
-        let server = server(making, dump, servers)?;
+    for dump in dumps.iter().filter(is_selected) {
+        let server = server(component_context, dump, servers)?;
         let target = match &server {
             Some(server) => server.target(),
-            None => target(making, dump, replace)?,
+            None => target(component_context, dump, replace)?,
         };
         let target = Target { snapshot: snapshot.id.short(), resumes, ..target };
-        let manifest = manifest_of(context, making, snapshot, dump)?;
-        let mut made =
-            actions(dump, manifest.as_ref(), &target).map_err(|error| making.fault(error.to_string()))?;
+        let manifest = manifest_of(context, component_context, snapshot, dump)?;
+        let mut made = actions(dump, manifest.as_ref(), &target)
+            .map_err(|error| component_context.fault(error.to_string()))?;
         if let Some(server) = server {
             made = server.around(made);
             servers.push(server);
@@ -68,18 +68,19 @@ pub fn steps(
         let optional: Vec<String> =
             made.iter().flat_map(|one| &one.fallback).map(|one| one.without.clone()).collect();
         for action in made {
-            let own =
-                |ids: &[String]| ids.iter().map(|id| format!("{}/{id}", making.name)).collect::<Vec<_>>();
-            let needs = making.after.iter().cloned().chain(own(&action.needs)).collect();
+            let own = |ids: &[String]| {
+                ids.iter().map(|id| format!("{}/{id}", component_context.name)).collect::<Vec<_>>()
+            };
+            let needs = component_context.after.iter().cloned().chain(own(&action.needs)).collect();
             let after = own(&action.after);
             let title = format!("{}: {}", dump.name, action.title);
             let goes_on = optional.contains(&action.id).then_some(OnFailure::Continue);
-            let step = making.action(action, needs);
+            let step = component_context.action(action, needs);
             steps.push(Step { title, after, on_failure: goes_on.unwrap_or(step.on_failure), ..step });
         }
     }
     if steps.is_empty() {
-        Err(making.fault("the snapshot has no dump of the selected databases"))
+        Err(component_context.fault("the snapshot has no dump of the selected databases"))
     } else {
         Ok(steps)
     }
@@ -87,7 +88,7 @@ pub fn steps(
 
 /// The server to start for `dump`, if it needs one in a sandbox.
 fn server(
-    making: &ComponentContext<'_>,
+    component_context: &ComponentContext<'_>,
     dump: &Attachment,
     others: &[Throwaway],
 ) -> Result<Option<Throwaway>, PlanError> {
@@ -95,7 +96,7 @@ fn server(
     let is_mariadb = dump.version.as_ref().is_some_and(|version| version.contains("MariaDB"));
     let engine = dump.engine.as_deref().and_then(Engine::parse);
     let engine = engine.map(|it| if it == Engine::Mysql && is_mariadb { Engine::Mariadb } else { it });
-    let kind = making.file.target.kind;
+    let kind = component_context.file.target.kind;
     let Some(engine) = engine.filter(|_| kind == TargetKind::Sandbox) else { return Ok(None) };
     let (account, port) = match engine {
         Engine::Postgres | Engine::PostgresBase => ("postgres", POSTGRES_PORT),
@@ -104,18 +105,22 @@ fn server(
     };
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte);
     if !dump.name.bytes().all(is_plain) || dump.name.starts_with('.') {
-        return Err(making.fault(format!("the name of the dump {:?} cannot name a directory", dump.name)));
+        return Err(
+            component_context.fault(format!("the name of the dump {:?} cannot name a directory", dump.name))
+        );
     }
     let major = dump.version.as_deref().and_then(look::major);
-    let bin_dir = match &making.component.bin_dir {
+    let bin_dir = match &component_context.component.bin_dir {
         Some(dir) => look::has_server(engine, Path::new(dir)).then(|| Some(dir.clone())),
         None => look::server_programs(engine, major),
     };
-    let Some(bin_dir) = bin_dir else { return Err(making.fault(no_server(making, dump, engine))) };
+    let Some(bin_dir) = bin_dir else {
+        return Err(component_context.fault(no_server(component_context, dump, engine)));
+    };
     let owners = Owners::new();
-    let account = match &making.component.run_as {
+    let account = match &component_context.component.run_as {
         Some(name) if owners.uid_of(name).is_none_or(|uid| uid == 0) => {
-            return Err(making.fault(format!(
+            return Err(component_context.fault(format!(
                 "`run_as` must be an account of this machine other than \
                  root, not {name:?}"
             )));
@@ -129,12 +134,12 @@ fn server(
     while others.iter().any(|other| other.port == port) {
         port = port.checked_add(1).unwrap_or(1024);
     }
-    let (name, root) = (dump.name.clone(), making.root.to_owned());
+    let (name, root) = (dump.name.clone(), component_context.root.to_owned());
     Ok(Some(Throwaway { name, engine, root, account, bin_dir, port }))
 }
 
 /// Why there is no server for `dump`, and what to do about it.
-fn no_server(making: &ComponentContext<'_>, dump: &Attachment, engine: Engine) -> String {
+fn no_server(component_context: &ComponentContext<'_>, dump: &Attachment, engine: Engine) -> String {
     let version = dump.version.as_deref().unwrap_or("an unknown version");
     let (program, which) = match engine {
         Engine::Postgres => ("postgres, initdb and pg_ctl", "of that version or a newer one"),
@@ -142,7 +147,7 @@ fn no_server(making: &ComponentContext<'_>, dump: &Attachment, engine: Engine) -
         Engine::Mysql => ("MySQL's own mysqld", "with its client"),
         _ => ("mariadbd or mysqld", "with its client"),
     };
-    let looked = making.component.bin_dir.as_deref().unwrap_or("the usual places");
+    let looked = component_context.component.bin_dir.as_deref().unwrap_or("the usual places");
     format!(
         "the dump {} ({} {version}) needs {program} {which}, and there is none in {looked}; install the \
          server (it need not run), set `bin_dir`, or leave the dump out",
@@ -152,17 +157,21 @@ fn no_server(making: &ComponentContext<'_>, dump: &Attachment, engine: Engine) -
 }
 
 /// The destination of `dump` on this target, if no server is started for it.
-fn target(making: &ComponentContext<'_>, dump: &Attachment, replace: bool) -> Result<Target, PlanError> {
+fn target(
+    component_context: &ComponentContext<'_>,
+    dump: &Attachment,
+    replace: bool,
+) -> Result<Target, PlanError> {
     let target = Target { replace, ..Target::default() };
-    let kind = making.file.target.kind;
+    let kind = component_context.file.target.kind;
     let path =
         dump.details.get("path").filter(|_| matches!(dump.engine.as_deref(), Some("sqlite" | "redis")));
     // Server dumps always go to this machine's own server, wherever files are restored.
-    if kind == TargetKind::RunningSystem && (making.root == "/" || path.is_none()) {
+    if kind == TargetKind::RunningSystem && (component_context.root == "/" || path.is_none()) {
         return Ok(target);
     }
     let Some(path) = path else {
-        return Err(making.fault(format!(
+        return Err(component_context.fault(format!(
             "the dump {} needs a running server, and the target has none yet; leave it out, then load \
              it with `lifeboat database restore` or a plan with the target `running-system`",
             dump.name
@@ -170,9 +179,9 @@ fn target(making: &ComponentContext<'_>, dump: &Attachment, replace: bool) -> Re
     };
     Ok(match kind {
         // Use the tools of the machine being rebuilt, not those of the rescue system.
-        TargetKind::BareMetal => Target { chroot: Some(making.root.to_owned()), ..target },
+        TargetKind::BareMetal => Target { chroot: Some(component_context.root.to_owned()), ..target },
         _ => {
-            let path = format!("{}{path}", making.root.trim_end_matches('/'));
+            let path = format!("{}{path}", component_context.root.trim_end_matches('/'));
             Target { path: Some(path), replace: replace || kind == TargetKind::Sandbox, ..target }
         }
     })
@@ -181,7 +190,7 @@ fn target(making: &ComponentContext<'_>, dump: &Attachment, replace: bool) -> Re
 /// The manifest used to verify a loaded dump; `None` if it is absent or damaged.
 fn manifest_of(
     context: &Context<'_>,
-    making: &ComponentContext<'_>,
+    component_context: &ComponentContext<'_>,
     snapshot: &Snapshot,
     dump: &Attachment,
 ) -> Result<Option<Manifest>, PlanError> {
@@ -199,5 +208,5 @@ fn manifest_of(
         read => read?,
     };
     let read = serde_json::from_slice(&bytes);
-    read.map(Some).map_err(|error| making.fault(format!("cannot read {path}: {error}")))
+    read.map(Some).map_err(|error| component_context.fault(format!("cannot read {path}: {error}")))
 }

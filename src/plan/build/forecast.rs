@@ -77,7 +77,7 @@ pub fn forecast(
 fn cold(context: &Context<'_>, content: &Content) -> Result<(Vec<WarmUp>, Option<u64>), PlanError> {
     let packs: BTreeSet<PackName> =
         content.steps.iter().flat_map(Step::packs).map(|used| used.pack).collect();
-    if packs.is_empty() || !context.indexed.tells_warmth() {
+    if packs.is_empty() || !context.indexed.reports_warmth() {
         return Ok((Vec::new(), None));
     }
     let packs: Vec<PackName> = packs.into_iter().collect();

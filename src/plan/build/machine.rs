@@ -71,8 +71,8 @@ pub fn state_of(
         Err(BrowseError::NotFound { .. }) => return Ok(None),
         Err(error) => return Err(error.into()),
     }
-    let whence = format!("{path} of snapshot {}", snapshot.id.short());
-    let state = SystemState::from_json(&bytes, &whence).map_err(|error| fault("system", chain(&error)))?;
+    let origin = format!("{path} of snapshot {}", snapshot.id.short());
+    let state = SystemState::from_json(&bytes, &origin).map_err(|error| fault("system", chain(&error)))?;
     Ok(Some(state))
 }
 
@@ -175,7 +175,7 @@ impl Machine {
     /// The steps of a component that consists of actions.
     pub fn steps(
         &self,
-        making: &ComponentContext<'_>,
+        component_context: &ComponentContext<'_>,
         stage: Stage,
         others: &[Step],
     ) -> Result<Vec<Step>, PlanError> {
@@ -185,29 +185,29 @@ impl Machine {
         };
         let mut steps = Vec::new();
         for action in &own {
-            let mut needs: BTreeSet<String> = making.after.iter().cloned().collect();
+            let mut needs: BTreeSet<String> = component_context.after.iter().cloned().collect();
             for id in &action.needs {
                 if own.iter().any(|other| other.id == *id) {
-                    needs.insert(format!("{}/{id}", making.name));
+                    needs.insert(format!("{}/{id}", component_context.name));
                 } else if let Some(step) = of_component(id) {
                     needs.insert(step.id.clone());
                 } else {
                     let lacking = self.actions.iter().find(|other| other.id == *id);
                     let kind = lacking.map_or("another", |action| word_of(action.stage));
-                    return Err(making.fault(format!(
+                    return Err(component_context.fault(format!(
                         "{:?} needs {id:?}; add a component of kind {kind}, and name it in `needs`",
                         action.title
                     )));
                 }
             }
-            steps.push(making.action((*action).clone(), needs.into_iter().collect()));
+            steps.push(component_context.action((*action).clone(), needs.into_iter().collect()));
         }
         // A running machine may already have everything.
-        if steps.is_empty() && making.file.target.kind != TargetKind::RunningSystem {
-            return Err(making.fault(match &self.state {
+        if steps.is_empty() && component_context.file.target.kind != TargetKind::RunningSystem {
+            return Err(component_context.fault(match &self.state {
                 None => NO_STATE.to_owned(),
                 Some(_) => {
-                    format!("this target needs nothing of kind {}", making.component.kind)
+                    format!("this target needs nothing of kind {}", component_context.component.kind)
                 }
             }));
         }
@@ -215,17 +215,25 @@ impl Machine {
     }
 
     /// The steps that pull the images of captured containers, each by its digest.
-    pub fn containers(&self, making: &ComponentContext<'_>) -> Result<Vec<Step>, PlanError> {
+    pub fn containers(&self, component_context: &ComponentContext<'_>) -> Result<Vec<Step>, PlanError> {
         let Some(state) = &self.state else {
-            return Err(making.fault("the snapshot has no system state, so its containers are unknown"));
+            return Err(
+                component_context.fault("the snapshot has no system state, so its containers are unknown")
+            );
         };
         let all = state.containers.engines.iter().flat_map(|engine| &engine.containers);
-        expect_known(making.name, making.component, |name| all.clone().any(|one| one.name == name))?;
+        expect_known(component_context.name, component_context.component, |name| {
+            all.clone().any(|one| one.name == name)
+        })?;
         let mut steps = Vec::new();
         for engine in &state.containers.engines {
-            steps.extend(images(making, engine));
+            steps.extend(images(component_context, engine));
         }
-        if steps.is_empty() { Err(making.fault("no captured container is selected")) } else { Ok(steps) }
+        if steps.is_empty() {
+            Err(component_context.fault("no captured container is selected"))
+        } else {
+            Ok(steps)
+        }
     }
 }
 
@@ -341,8 +349,8 @@ fn word_of(stage: Stage) -> &'static str {
     }
 }
 
-fn images(making: &ComponentContext<'_>, engine: &Engine) -> Vec<Step> {
-    let component = making.component;
+fn images(component_context: &ComponentContext<'_>, engine: &Engine) -> Vec<Step> {
+    let component = component_context.component;
     let program = component.method.clone().unwrap_or_else(|| engine.name.clone());
     let mut seen = BTreeSet::new();
     let mut steps = Vec::new();
@@ -358,7 +366,7 @@ fn images(making: &ComponentContext<'_>, engine: &Engine) -> Vec<Step> {
         let pull = vec![CommandLine::new([program.as_str(), "pull", &reference])];
         let title = format!("fetch the image of {}", container.name);
         let action = Action::new(format!("image:{reference}"), title, Stage::Custom, pull);
-        steps.push(making.action(action, making.after.clone()));
+        steps.push(component_context.action(action, component_context.after.clone()));
     }
     steps
 }

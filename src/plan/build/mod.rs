@@ -88,14 +88,14 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
         let snapshot = &snapshots[&spec_of(file, component)];
         let mut after: Vec<String> = graph::ends_of(&steps, sandbox::COMPONENT);
         after.extend(graph::awaited(&steps, &needs, name));
-        let making =
+        let component_context =
             ComponentContext { file, root: &target.root, name, component, snapshot: snapshot.id, after };
-        let mut made = make(context, &making, snapshot, (&machine, &mut servers), &steps)?;
+        let mut made = make(context, &component_context, snapshot, (&machine, &mut servers), &steps)?;
         for step in &mut made {
-            shortfalls.extend(measured(context, step, &making, snapshot, &steps)?);
+            shortfalls.extend(measured(context, step, &component_context, snapshot, &steps)?);
         }
         steps.extend(made);
-        let checks = making.verifications(&steps, &servers)?;
+        let checks = component_context.verifications(&steps, &servers)?;
         steps.extend(checks);
         parts.push(Part {
             name: name.clone(),
@@ -242,19 +242,19 @@ fn cleanup(file: &PlanFile) -> Vec<(Option<String>, CommandLine)> {
 /// The steps that restore one component. Servers that the run starts are added to `servers`.
 fn make(
     context: &Context<'_>,
-    making: &ComponentContext<'_>,
+    component_context: &ComponentContext<'_>,
     snapshot: &Snapshot,
     (machine, servers): (&Machine, &mut Vec<Throwaway>),
     others: &[Step],
 ) -> Result<Vec<Step>, PlanError> {
-    match making.component.kind.as_str() {
-        "files" => Ok(vec![making.files()]),
-        "command" => Ok(vec![making.command()?]),
-        "containers" => machine.containers(making),
-        "databases" => databases::steps(context, making, snapshot, servers),
+    match component_context.component.kind.as_str() {
+        "files" => Ok(vec![component_context.files()]),
+        "command" => Ok(vec![component_context.command()?]),
+        "containers" => machine.containers(component_context),
+        "databases" => databases::steps(context, component_context, snapshot, servers),
         kind => match machine::stage_of(kind) {
-            Some(stage) => machine.steps(making, stage, others),
-            None => Err(making.fault(format!("there is no way to restore {kind}"))),
+            Some(stage) => machine.steps(component_context, stage, others),
+            None => Err(component_context.fault(format!("there is no way to restore {kind}"))),
         },
     }
 }
@@ -283,15 +283,17 @@ impl Shortfall {
 fn measured(
     context: &Context<'_>,
     step: &mut Step,
-    making: &ComponentContext<'_>,
+    component_context: &ComponentContext<'_>,
     snapshot: &Snapshot,
     earlier: &[Step],
 ) -> Result<Option<Shortfall>, PlanError> {
     let limit = context.memory_limit;
     let options = match &step.work {
-        Work::Files(files) => files::options(making.root, files, context.state_dir, context.indexed, limit),
+        Work::Files(files) => {
+            files::options(component_context.root, files, context.state_dir, context.indexed, limit)
+        }
         Work::Action(_) if !step.entries().is_empty() => {
-            let root = files::below(making.root, NOWHERE);
+            let root = files::below(component_context.root, NOWHERE);
             let selection = Selection {
                 include: step.entries().into_iter().map(literal_pattern).collect(),
                 ..Selection::default()
@@ -304,7 +306,7 @@ fn measured(
     let source = RepositorySource::new(context.indexed)?;
     let origin = origin_of(snapshot)?;
     let planned = plan_restore(&source, &origin, &options, context.monitor, context.interrupt)
-        .map_err(|source| PlanError::Restore { component: making.name.to_owned(), source })?;
+        .map_err(|source| PlanError::Restore { component: component_context.name.to_owned(), source })?;
     let (mut amount, packs) = files::amount(&planned);
     if let Work::Files(files) = &mut step.work {
         (files.amount, files.packs) = (amount, packs);

@@ -11,16 +11,16 @@ use crate::system::database::throwaway::Throwaway;
 
 /// The probe for `verify`. `servers` lists the temporary servers that the run starts.
 pub fn probe(
-    making: &ComponentContext<'_>,
+    context: &ComponentContext<'_>,
     verify: &VerifyFile,
     servers: &[Throwaway],
 ) -> Result<Probe, PlanError> {
-    let lacks = |key: &str| making.fault(format!("a verification lacks the key `{key}`"));
+    let lacks = |key: &str| context.fault(format!("a verification lacks the key `{key}`"));
     let engine = verify.engine.as_deref().ok_or_else(|| lacks("engine"))?;
     let query = verify.query.as_deref().ok_or_else(|| lacks("query"))?;
     let command = match engine {
-        "sqlite" => sqlite(making, verify, query)?,
-        _ => client(making, verify, engine, query, server(making, verify, engine, servers)?),
+        "sqlite" => sqlite(context, verify, query)?,
+        _ => client(context, verify, engine, query, server(context, verify, engine, servers)?),
     };
     Ok(Probe::Command { command, expect: verify.expect.clone(), contains: verify.contains.clone() })
 }
@@ -34,36 +34,36 @@ fn is_engine(server: &Throwaway, word: &str) -> bool {
 
 /// The temporary server that a query should go to, if any.
 fn server<'s>(
-    making: &ComponentContext<'_>,
+    context: &ComponentContext<'_>,
     verify: &VerifyFile,
     engine: &str,
     servers: &'s [Throwaway],
 ) -> Result<Option<&'s Throwaway>, PlanError> {
     let is_elsewhere = verify.host.is_some() || verify.port.is_some() || verify.inside;
-    if making.file.target.kind != TargetKind::Sandbox || is_elsewhere && verify.dump.is_none() {
+    if context.file.target.kind != TargetKind::Sandbox || is_elsewhere && verify.dump.is_none() {
         return match &verify.dump {
             Some(_) => {
-                Err(making.fault("a verification can use `dump` only in a sandbox; use `host` or `port`"))
+                Err(context.fault("a verification can use `dump` only in a sandbox; use `host` or `port`"))
             }
             None => Ok(None),
         };
     }
-    let is_meant = |server: &&Throwaway| match &verify.dump {
+    let is_selected = |server: &&Throwaway| match &verify.dump {
         Some(name) => server.name == *name,
         None => true,
     };
     let found: Vec<&Throwaway> =
-        servers.iter().filter(|server| is_engine(server, engine)).filter(is_meant).collect();
+        servers.iter().filter(|server| is_engine(server, engine)).filter(is_selected).collect();
     match (found.as_slice(), &verify.dump) {
         (&[one], _) => Ok(Some(one)),
         ([], None) => Ok(None),
-        ([], Some(name)) => Err(making.fault(format!(
+        ([], Some(name)) => Err(context.fault(format!(
             "no component before this one loads a dump {name:?} of {engine} into a server of the sandbox"
         ))),
         (several, _) => {
             let names: Vec<&str> = several.iter().map(|server| server.name.as_str()).collect();
             let names = names.join(", ");
-            Err(making.fault(format!(
+            Err(context.fault(format!(
                 "the sandbox has several servers of {engine}; set `dump` to one of \
                      {names}"
             )))
@@ -73,7 +73,7 @@ fn server<'s>(
 
 /// The client command for `server`. Without one, it connects to `host` or the machine's own server.
 fn client(
-    making: &ComponentContext<'_>,
+    context: &ComponentContext<'_>,
     verify: &VerifyFile,
     engine: &str,
     query: &str,
@@ -111,14 +111,18 @@ fn client(
     }
     // The machine's own PostgreSQL uses peer authentication, so connect from the `postgres` account.
     let account = (is_postgres && host.is_none() && user.is_none()).then(|| "postgres".to_owned());
-    CommandLine { user: account, ..making.line(&Words(words), server.is_none() && verify.inside) }
+    CommandLine { user: account, ..context.line(&Words(words), server.is_none() && verify.inside) }
 }
 
-fn sqlite(making: &ComponentContext<'_>, verify: &VerifyFile, query: &str) -> Result<CommandLine, PlanError> {
+fn sqlite(
+    context: &ComponentContext<'_>,
+    verify: &VerifyFile,
+    query: &str,
+) -> Result<CommandLine, PlanError> {
     let file = verify.database.as_deref().ok_or_else(|| {
-        making.fault("a SQLite verification lacks the key `database` (the file's path under the root)")
+        context.fault("a SQLite verification lacks the key `database` (the file's path under the root)")
     })?;
-    let file = if verify.inside { file.to_owned() } else { below(making.root, file).display().to_string() };
+    let file = if verify.inside { file.to_owned() } else { below(context.root, file).display().to_string() };
     let words = ["sqlite3", "-readonly", "-batch", &file, query].map(str::to_owned).to_vec();
-    Ok(making.line(&Words(words), verify.inside))
+    Ok(context.line(&Words(words), verify.inside))
 }

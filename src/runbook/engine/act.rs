@@ -20,7 +20,7 @@ use crate::sys::http::{HttpClient, HttpOptions, HttpRequest};
 /// The result of an action.
 pub enum Done {
     /// The action succeeded.
-    Well {
+    Succeeded {
         output: Value,
         /// The exit status or HTTP status.
         status: Option<i64>,
@@ -28,7 +28,7 @@ pub enum Done {
         by: Option<String>,
     },
     /// The action failed.
-    Badly {
+    Failed {
         error: String,
         /// The exit status or HTTP status.
         status: Option<i64>,
@@ -37,22 +37,22 @@ pub enum Done {
         may_retry: bool,
     },
     /// The step has not ended, and the run should stop.
-    Not(Flow),
+    Unfinished(Flow),
 }
 
 impl Done {
-    pub fn well(output: impl Into<Value>) -> Self {
-        Self::Well { output: output.into(), status: None, by: None }
+    pub fn succeeded(output: impl Into<Value>) -> Self {
+        Self::Succeeded { output: output.into(), status: None, by: None }
     }
 
     /// A retryable failure.
-    pub fn badly(error: impl Into<String>) -> Self {
-        Self::Badly { error: error.into(), status: None, by: None, may_retry: true }
+    pub fn failed(error: impl Into<String>) -> Self {
+        Self::Failed { error: error.into(), status: None, by: None, may_retry: true }
     }
 
     /// A permanent failure.
-    pub fn never(error: impl Into<String>) -> Self {
-        Self::Badly { error: error.into(), status: None, by: None, may_retry: false }
+    pub fn failed_for_good(error: impl Into<String>) -> Self {
+        Self::Failed { error: error.into(), status: None, by: None, may_retry: false }
     }
 }
 
@@ -82,9 +82,9 @@ impl Engine<'_> {
             }
             Action::Http(http) => Ok(self.http(scope, step, &http.call, http.output, &values)),
             Action::Check(condition) => match self.condition(scope, step, path, condition) {
-                Ok(Ok(())) => Ok(Done::well(true)),
-                Ok(Err(unmet)) => Ok(Done::badly(unmet.into_text())),
-                Err(flow) => Ok(Done::Not(flow)),
+                Ok(Ok(())) => Ok(Done::succeeded(true)),
+                Ok(Err(unmet)) => Ok(Done::failed(unmet.into_text())),
+                Err(flow) => Ok(Done::Unfinished(flow)),
             },
             Action::Wait(wait) => Ok(self.wait(scope, step, path, wait)),
             Action::Backup(_)
@@ -94,7 +94,7 @@ impl Engine<'_> {
             | Action::Database(_)
             | Action::Plan(_) => self.lifeboat(step, path, &values),
         };
-        Ok(done.unwrap_or_else(Done::never))
+        Ok(done.unwrap_or_else(Done::failed_for_good))
     }
 
     /// The `--once` name for applying a plan. A child process that outlives its run may complete the plan;
@@ -110,8 +110,8 @@ impl Engine<'_> {
 
     fn command(&self, step: &Step, prepared: &Prepared, success: &[i32], form: OutputForm) -> Done {
         match program::run(prepared, step.timeout, &self.stop) {
-            Err(why) => Done::badly(hide(&why, &prepared.secrets)),
-            Ok(finished) if finished.cut == Some(Cut::Interrupted) => Done::Not(Flow::Stop),
+            Err(why) => Done::failed(hide(&why, &prepared.secrets)),
+            Ok(finished) if finished.cut == Some(Cut::Interrupted) => Done::Unfinished(Flow::Stop),
             Ok(finished) => self.judge(&finished, prepared, success, form),
         }
     }
@@ -132,17 +132,22 @@ impl Engine<'_> {
         let is_well = finished.cut.is_none() && code.is_some_and(|code| success.contains(&code));
         if !is_well {
             let mut error = format!("it {}", finished.describe());
-            let said = finished.text();
-            if finished.stderr_tail.trim().is_empty() && !said.trim().is_empty() {
+            let stdout = finished.text();
+            if finished.stderr_tail.trim().is_empty() && !stdout.trim().is_empty() {
                 error.push_str(": ");
-                error.push_str(tail(said.trim()));
+                error.push_str(tail(stdout.trim()));
             }
-            return Done::Badly { error: hide(&error, &prepared.secrets), status, by: None, may_retry: true };
+            return Done::Failed {
+                error: hide(&error, &prepared.secrets),
+                status,
+                by: None,
+                may_retry: true,
+            };
         }
         let text = hide(finished.text().trim(), &prepared.secrets);
         match output(&text, form, finished.is_stdout_cut) {
-            Ok(output) => Done::Well { output, status, by: None },
-            Err(error) => Done::Badly { error, status, by: None, may_retry: false },
+            Ok(output) => Done::Succeeded { output, status, by: None },
+            Err(error) => Done::Failed { error, status, by: None, may_retry: false },
         }
     }
 
@@ -163,16 +168,16 @@ impl Engine<'_> {
         // The statuses for "partial", "late" and "degraded" are reported, but must not stop a recovery.
         let done = self.command(step, &prepared, &[0, 3, 5, 6], OutputForm::Text);
         Ok(match done {
-            Done::Well { output, status, by } => {
+            Done::Succeeded { output, status, by } => {
                 // The last line is the JSON result; earlier lines report progress.
                 let text = output.as_str().unwrap_or_default();
                 let document = text.lines().last().and_then(|line| serde_json::from_str(line).ok());
                 let output = document.map_or_else(|| Value::from(tail(text.trim())), brief);
-                Done::Well { output, status, by }
+                Done::Succeeded { output, status, by }
             }
             // Do not retry: a command-line, repository or key error would only recur.
-            Done::Badly { error, status: status @ Some(2 | 10 | 12), by, .. } => {
-                Done::Badly { error, status, by, may_retry: false }
+            Done::Failed { error, status: status @ Some(2 | 10 | 12), by, .. } => {
+                Done::Failed { error, status, by, may_retry: false }
             }
             done => done,
         })
@@ -188,13 +193,13 @@ impl Engine<'_> {
     ) -> Done {
         match self.request(scope, step, call, values) {
             Err((error, is_in_doubt)) => {
-                Done::Badly { error, status: None, by: None, may_retry: !is_in_doubt || step.may_repeat() }
+                Done::Failed { error, status: None, by: None, may_retry: !is_in_doubt || step.may_repeat() }
             }
             Ok((status, text, fault)) => {
                 let status = Some(i64::from(status));
                 match fault.map_or_else(|| output(text.trim(), form, false), Err) {
-                    Ok(output) => Done::Well { output, status, by: None },
-                    Err(error) => Done::Badly { error, status, by: None, may_retry: true },
+                    Ok(output) => Done::Succeeded { output, status, by: None },
+                    Err(error) => Done::Failed { error, status, by: None, may_retry: true },
                 }
             }
         }
@@ -257,24 +262,24 @@ impl Engine<'_> {
                     crate::runbook::state::between(began, self.context.clock.now())
                 });
                 if self.pause(time.saturating_sub(waited)) {
-                    Done::well(Value::Null)
+                    Done::succeeded(Value::Null)
                 } else {
-                    Done::Not(Flow::Stop)
+                    Done::Unfinished(Flow::Stop)
                 }
             }
             Wait::Until { condition, every } => {
                 let until = step.timeout.map(|limit| self.context.clock.elapsed() + limit);
                 loop {
                     let why = match self.condition(scope, step, path, condition) {
-                        Ok(Ok(())) => return Done::well(Value::Null),
+                        Ok(Ok(())) => return Done::succeeded(Value::Null),
                         Ok(Err(unmet)) => unmet.into_text(),
-                        Err(flow) => return Done::Not(flow),
+                        Err(flow) => return Done::Unfinished(flow),
                     };
                     if until.is_some_and(|until| self.context.clock.elapsed() >= until) {
-                        return Done::badly(format!("timed out: {why}"));
+                        return Done::failed(format!("timed out: {why}"));
                     }
                     if !self.pause(*every) {
-                        return Done::Not(Flow::Stop);
+                        return Done::Unfinished(Flow::Stop);
                     }
                 }
             }
@@ -293,7 +298,7 @@ impl Engine<'_> {
         let filled = to.and_then(|to| Ok((to, notify.message.render(values)?)));
         let (to, text) = match filled {
             Ok(filled) => filled,
-            Err(why) => return Ok(Done::never(why)),
+            Err(why) => return Ok(Done::failed_for_good(why)),
         };
         let message = Message {
             id: self.message_id(path, "told"),
@@ -310,16 +315,16 @@ impl Engine<'_> {
             return Ok(done);
         }
         // After a crash the message is submitted again, but the outbox deduplicates it by id.
-        let (told, unreached) = match self.tell(step, message, values) {
+        let (told, unreached) = match self.submit(step, message, values) {
             Ok(handed) => (handed.recipients, handed.unreached),
             Err(why) => (Vec::new(), Some(why)),
         };
         match unreached {
-            Some(why) if notify.required && told.is_empty() && !is_waiting => Ok(Done::badly(why)),
+            Some(why) if notify.required && told.is_empty() && !is_waiting => Ok(Done::failed(why)),
             Some(why) if notify.acknowledge.is_none() => {
-                Ok(Done::well(json!({ "told": told, "not_told": why })))
+                Ok(Done::succeeded(json!({ "told": told, "not_told": why })))
             }
-            None if notify.acknowledge.is_none() => Ok(Done::well(json!(told))),
+            None if notify.acknowledge.is_none() => Ok(Done::succeeded(json!(told))),
             unreached => {
                 let is_unheard = unreached.is_some() && told.is_empty();
                 if let Some(why) = unreached {
@@ -334,7 +339,7 @@ impl Engine<'_> {
     fn several(&self, scope: &Scope<'_>, steps: &[Step]) -> Result<Done, RunbookError> {
         let flow = self.parallel(scope, steps)?;
         if flow != Flow::On {
-            return Ok(Done::Not(flow));
+            return Ok(Done::Unfinished(flow));
         }
         let failed: Vec<&str> = steps.iter().map(|step| step.id.as_str()).collect();
         let failed: Vec<&str> = failed
@@ -344,7 +349,7 @@ impl Engine<'_> {
                 self.log.with(|state| state.ended(&path) == Some(StepEnd::Failed))
             })
             .collect();
-        Ok(Done::well(json!({ "failed": failed })))
+        Ok(Done::succeeded(json!({ "failed": failed })))
     }
 
     fn nested(
@@ -357,27 +362,27 @@ impl Engine<'_> {
     ) -> Result<Done, RunbookError> {
         let inner = match self.inner_scope(scope, path, nested, values) {
             Ok(inner) => inner,
-            Err(why) => return Ok(Done::never(why)),
+            Err(why) => return Ok(Done::failed_for_good(why)),
         };
         match self.scope(&inner)? {
             Flow::On => {}
             Flow::RollBack => {
                 return Ok(match self.roll_back(&inner)? {
-                    Flow::On => Done::never("the nested runbook failed and was rolled back"),
-                    flow => Done::Not(flow),
+                    Flow::On => Done::failed_for_good("the nested runbook failed and was rolled back"),
+                    flow => Done::Unfinished(flow),
                 });
             }
-            flow => return Ok(Done::Not(flow)),
+            flow => return Ok(Done::Unfinished(flow)),
         }
         let seen = self.log.with(|state| inner.values(state, Some(step)));
         let mut outputs = Map::new();
         for output in &inner.runbook.outputs {
             match output.value.render(&seen) {
                 Ok(text) => outputs.insert(output.name.clone(), Value::from(text)),
-                Err(error) => return Ok(Done::never(error)),
+                Err(error) => return Ok(Done::failed_for_good(error)),
             };
         }
-        Ok(Done::well(Value::Object(outputs)))
+        Ok(Done::succeeded(Value::Object(outputs)))
     }
 }
 

@@ -26,15 +26,15 @@ const SERVER_ERRORS: u16 = 500;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Unmet {
     /// The condition is false; the text describes the actual state.
-    NotSo(String),
+    False(String),
     /// The condition could not be evaluated; the text says why.
-    Untold(String),
+    Unknown(String),
 }
 
 impl Unmet {
     pub fn into_text(self) -> String {
         match self {
-            Unmet::NotSo(why) | Unmet::Untold(why) => why,
+            Unmet::False(why) | Unmet::Unknown(why) => why,
         }
     }
 }
@@ -50,30 +50,30 @@ impl Engine<'_> {
     ) -> Result<Result<(), Unmet>, Flow> {
         let values = self.log.with(|state| scope.values(state, Some(step)));
         Ok(match condition {
-            Condition::Program(program) => return self.program_says(scope, step, path, program, &values),
+            Condition::Program(program) => return self.ask_program(scope, step, path, program, &values),
             Condition::Http(call) => match self.request(scope, step, call, &values) {
                 Ok((_, _, None)) => Ok(()),
-                Ok((status, _, Some(why))) if status < SERVER_ERRORS => Err(Unmet::NotSo(why)),
-                Ok((_, _, Some(why))) | Err((why, _)) => Err(Unmet::Untold(why)),
+                Ok((status, _, Some(why))) if status < SERVER_ERRORS => Err(Unmet::False(why)),
+                Ok((_, _, Some(why))) | Err((why, _)) => Err(Unmet::Unknown(why)),
             },
             Condition::Tcp(address) => render(address, &values).and_then(|at| listens(&at)),
             Condition::File(file) => {
                 render(file, &values).and_then(|file| match Path::new(&file).try_exists() {
                     Ok(true) => Ok(()),
-                    Ok(false) => Err(Unmet::NotSo(format!("there is no {file}"))),
-                    Err(error) => Err(Unmet::Untold(format!("{file}: {error}"))),
+                    Ok(false) => Err(Unmet::False(format!("there is no {file}"))),
+                    Err(error) => Err(Unmet::Unknown(format!("{file}: {error}"))),
                 })
             }
             Condition::Expression(expression) => match expression.holds(&values) {
                 Ok(true) => Ok(()),
-                Ok(false) => Err(Unmet::NotSo(format!("`{}` is false", expression.text))),
-                Err(error) => Err(Unmet::Untold(error)),
+                Ok(false) => Err(Unmet::False(format!("`{}` is false", expression.text))),
+                Err(error) => Err(Unmet::Unknown(error)),
             },
         })
     }
 
     /// Runs a program as a condition. The result is unknown if it could not start or was killed.
-    fn program_says(
+    fn ask_program(
         &self,
         scope: &Scope<'_>,
         step: &Step,
@@ -83,38 +83,38 @@ impl Engine<'_> {
     ) -> Result<Result<(), Unmet>, Flow> {
         let prepared = match prepare(program, scope, values, path, self.context.services) {
             Ok(prepared) => prepared,
-            Err(why) => return Ok(Err(Unmet::Untold(why))),
+            Err(why) => return Ok(Err(Unmet::Unknown(why))),
         };
         let finished = match program::run(&prepared, step.timeout, &self.stop) {
             Ok(finished) if finished.cut == Some(Cut::Interrupted) => return Err(Flow::Stop),
             Ok(finished) => finished,
-            Err(why) => return Ok(Err(Unmet::Untold(hide(&why, &prepared.secrets)))),
+            Err(why) => return Ok(Err(Unmet::Unknown(hide(&why, &prepared.secrets)))),
         };
-        let is_told = finished.cut.is_none()
+        let is_known = finished.cut.is_none()
             && matches!(finished.ending, Ending::Exited(code) if !NOT_RUN.contains(&code));
         match self.judge(&finished, &prepared, &program.success, OutputForm::Text) {
-            Done::Well { .. } => Ok(Ok(())),
-            Done::Badly { error, .. } if is_told => Ok(Err(Unmet::NotSo(error))),
-            Done::Badly { error, .. } => Ok(Err(Unmet::Untold(error))),
-            Done::Not(flow) => Err(flow),
+            Done::Succeeded { .. } => Ok(Ok(())),
+            Done::Failed { error, .. } if is_known => Ok(Err(Unmet::False(error))),
+            Done::Failed { error, .. } => Ok(Err(Unmet::Unknown(error))),
+            Done::Unfinished(flow) => Err(flow),
         }
     }
 }
 
 fn render(template: &Template, values: &Value) -> Result<String, Unmet> {
-    template.render(values).map_err(Unmet::Untold)
+    template.render(values).map_err(Unmet::Unknown)
 }
 
 /// Whether a server listens at `at`. Only a refused connection proves that there is none.
 fn listens(at: &str) -> Result<(), Unmet> {
-    let found = at.to_socket_addrs().map_err(|error| Unmet::Untold(format!("{at}: {error}")))?;
-    let mut untold = None;
+    let found = at.to_socket_addrs().map_err(|error| Unmet::Unknown(format!("{at}: {error}")))?;
+    let mut unknown = None;
     for one in found {
         match TcpStream::connect_timeout(&one, TCP_LIMIT) {
             Ok(_) => return Ok(()),
             Err(error) if error.kind() == ErrorKind::ConnectionRefused => {}
-            Err(error) => untold = Some(Unmet::Untold(format!("cannot connect to {at}: {error}"))),
+            Err(error) => unknown = Some(Unmet::Unknown(format!("cannot connect to {at}: {error}"))),
         }
     }
-    Err(untold.unwrap_or_else(|| Unmet::NotSo(format!("nothing listens at {at}"))))
+    Err(unknown.unwrap_or_else(|| Unmet::False(format!("nothing listens at {at}"))))
 }

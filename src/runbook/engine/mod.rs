@@ -90,7 +90,7 @@ struct Engine<'a> {
 }
 
 /// Executes a run, new or resumed, as far as possible.
-pub fn carry_out(
+pub fn execute(
     journal: Journal,
     state: RunState,
     context: &Context<'_>,
@@ -109,7 +109,7 @@ pub fn carry_out(
     engine.take_mail()?;
     let result = thread::scope(|threads| {
         let listening = threads.spawn(|| engine.listen(&over));
-        let ending = AtEnd(|| over.set());
+        let ending = OnDrop(|| over.set());
         let result = engine.run(&scope);
         drop(ending);
         match listening.join() {
@@ -189,7 +189,7 @@ impl Engine<'_> {
                         while step.needs.iter().any(|need| still(&need.name)) && !self.stop.is_set() {
                             self.log.wait(INBOX_EVERY);
                         }
-                        let _ending = AtEnd(|| {
+                        let _ending = OnDrop(|| {
                             // After a panic this step's result is unknown, so its dependants must not start.
                             if thread::panicking() {
                                 self.stop.set();
@@ -354,9 +354,9 @@ impl Engine<'_> {
 }
 
 /// Runs a function on drop, even during a panic, so that no other thread waits forever.
-struct AtEnd<F: Fn()>(F);
+struct OnDrop<F: Fn()>(F);
 
-impl<F: Fn()> Drop for AtEnd<F> {
+impl<F: Fn()> Drop for OnDrop<F> {
     fn drop(&mut self) {
         (self.0)();
     }

@@ -25,20 +25,22 @@ impl Engine<'_> {
         path: &str,
         (values, is_unheard): (&Value, bool),
     ) -> Result<Done, RunbookError> {
-        let Some(asking) = step.action.asks() else { return Ok(Done::never("it asks nobody")) };
+        let Some(asking) = step.action.asks() else { return Ok(Done::failed_for_good("it asks nobody")) };
         if let Some(done) = self.pose(step, path, values)? {
             return Ok(done);
         }
         self.call(step, path, asking, values);
         loop {
-            let Some(asked) = self.asked(path) else { return Ok(Done::never("its question is missing")) };
+            let Some(asked) = self.asked(path) else {
+                return Ok(Done::failed_for_good("its question is missing"));
+            };
             if let Some(done) = answered(&asked) {
                 return Ok(done);
             }
             if self.stop.is_set() {
-                return Ok(Done::Not(Flow::Stop));
+                return Ok(Done::Unfinished(Flow::Stop));
             }
-            if is_unheard && !self.has_told_others(scope, step, asking, &asked) {
+            if is_unheard && !self.has_escalated(scope, step, asking, &asked) {
                 match self.late(scope, step, path, asking, (&asked, "nobody was reached"))? {
                     Some(done) => return Ok(done),
                     None => continue,
@@ -59,7 +61,11 @@ impl Engine<'_> {
             }
             if !self.context.is_patient && !self.has_mail() {
                 // The inbox thread may have recorded an answer since the check above.
-                return Ok(self.asked(path).as_ref().and_then(answered).unwrap_or(Done::Not(Flow::People)));
+                return Ok(self
+                    .asked(path)
+                    .as_ref()
+                    .and_then(answered)
+                    .unwrap_or(Done::Unfinished(Flow::People)));
             }
             self.log.wait(INBOX_EVERY);
         }
@@ -71,7 +77,7 @@ impl Engine<'_> {
         let Some(asking) = step.action.asks().filter(|_| self.asked(path).is_none()) else { return Ok(None) };
         match ask(step, asking, values) {
             Ok(ask) => self.log.write(Record::Asked { step: path.to_owned(), ask })?,
-            Err(why) => return Ok(Some(Done::never(why))),
+            Err(why) => return Ok(Some(Done::failed_for_good(why))),
         }
         Ok(None)
     }
@@ -85,7 +91,7 @@ impl Engine<'_> {
     }
 
     /// Whether the escalation of `step` has finished and reached somebody.
-    fn has_told_others(&self, scope: &Scope<'_>, step: &Step, asking: &Asking, asked: &Asked) -> bool {
+    fn has_escalated(&self, scope: &Scope<'_>, step: &Step, asking: &Asking, asked: &Asked) -> bool {
         let Some(handler) = asking.escalate.as_ref().filter(|_| asked.escalated) else { return false };
         let with = escalation(scope, &handler.name, step);
         self.log.with(|state| {
@@ -109,19 +115,21 @@ impl Engine<'_> {
             let with = escalation(scope, &handler.id, step);
             let flow = self.step(scope, handler, with.clone())?;
             if flow > Flow::RollBack {
-                return Ok(Some(Done::Not(flow)));
+                return Ok(Some(Done::Unfinished(flow)));
             }
             self.log.write(Record::Escalated { step: path.to_owned(), with })?;
             return Ok(None);
         }
         Ok(Some(match &asking.on_timeout {
-            OnTimeout::Fail => Done::never(why),
+            OnTimeout::Fail => Done::failed_for_good(why),
             OnTimeout::Proceed => {
-                Done::Well { output: Value::Null, status: None, by: Some("time-out".into()) }
+                Done::Succeeded { output: Value::Null, status: None, by: Some("time-out".into()) }
             }
-            OnTimeout::Choose(value) => {
-                Done::Well { output: Value::from(value.as_str()), status: None, by: Some("time-out".into()) }
-            }
+            OnTimeout::Choose(value) => Done::Succeeded {
+                output: Value::from(value.as_str()),
+                status: None,
+                by: Some("time-out".into()),
+            },
         }))
     }
 
@@ -143,7 +151,7 @@ impl Engine<'_> {
                 is_drill: false,
                 asks: Some(self.asks(step, path)),
             };
-            self.tell(step, message, values)
+            self.submit(step, message, values)
         });
         if let Some(why) = told.map_or_else(Some, |told| told.unreached) {
             self.context.watcher.note(&format!("step {path}: {why}"));
@@ -176,7 +184,7 @@ impl Engine<'_> {
     }
 
     /// Submits a message. In a drill, it is marked, and may be redirected or suppressed.
-    pub fn tell(&self, step: &Step, mut message: Message, values: &Value) -> Result<Delivery, String> {
+    pub fn submit(&self, step: &Step, mut message: Message, values: &Value) -> Result<Delivery, String> {
         if self.log.with(|state| state.header.mode == Mode::Drill) {
             message.is_drill = true;
             message.text = format!("This is a drill.\n\n{}", message.text);
@@ -232,7 +240,7 @@ fn answered(asked: &Asked) -> Option<Done> {
     let told = |answer: &Answer| answer.note.as_ref().map(|note| format!(": {note}")).unwrap_or_default();
     let refused = with(OperatorAction::Refuse).chain(with(OperatorAction::Fail)).next();
     if let Some(answer) = refused {
-        return Some(Done::Badly {
+        return Some(Done::Failed {
             error: format!("{} {}{}", answer.by, answer.deed.past(), told(answer)),
             status: None,
             by: Some(answer.by.clone()),
@@ -242,19 +250,19 @@ fn answered(asked: &Asked) -> Option<Done> {
     match asked.ask.kind {
         AskKind::Approval => {
             let names: Vec<&str> = with(OperatorAction::Approve).map(|answer| answer.by.as_str()).collect();
-            (names.len() >= asked.ask.quorum as usize).then(|| Done::Well {
+            (names.len() >= asked.ask.quorum as usize).then(|| Done::Succeeded {
                 output: json!(names),
                 status: None,
                 by: Some(names.join(", ")),
             })
         }
-        AskKind::Choice => with(OperatorAction::Choose).next().map(|answer| Done::Well {
+        AskKind::Choice => with(OperatorAction::Choose).next().map(|answer| Done::Succeeded {
             output: json!(answer.value),
             status: None,
             by: Some(answer.by.clone()),
         }),
         AskKind::Manual | AskKind::Acknowledgement => {
-            with(OperatorAction::Ack).next().map(|answer| Done::Well {
+            with(OperatorAction::Ack).next().map(|answer| Done::Succeeded {
                 output: match &answer.file {
                     Some(file) => json!(file),
                     None => json!(answer.note),

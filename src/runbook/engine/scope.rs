@@ -52,10 +52,10 @@ impl Scope<'_> {
     ) -> Result<Map<String, Value>, String> {
         let mut inputs = Map::new();
         for input in &inner.inputs {
-            let told = given.iter().find(|given| given.name == input.name);
-            let value = match told {
-                Some(told) => {
-                    let text = told.value.render(values)?;
+            let supplied = given.iter().find(|given| given.name == input.name);
+            let value = match supplied {
+                Some(supplied) => {
+                    let text = supplied.value.render(values)?;
                     input.value.kind.parse(&text).map_err(|why| format!("input {}: {why}", input.name))?
                 }
                 None => match &input.value.default {

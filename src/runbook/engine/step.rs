@@ -94,15 +94,15 @@ impl Engine<'_> {
             }
             is_waiting = false;
             let (error, status, by, may_retry) = match self.act(scope, step, path)? {
-                Done::Not(flow) => return Ok(flow),
-                Done::Well { output, status, by } => {
-                    let untold = output.get("not_told").filter(|_| matches!(step.action, Action::Notify(_)));
-                    let error = untold.and_then(Value::as_str).map(str::to_owned);
+                Done::Unfinished(flow) => return Ok(flow),
+                Done::Succeeded { output, status, by } => {
+                    let unknown = output.get("not_told").filter(|_| matches!(step.action, Action::Notify(_)));
+                    let error = unknown.and_then(Value::as_str).map(str::to_owned);
                     let (step, end) = (path.to_owned(), StepEnd::Done);
                     self.log.write(Record::Ended { step, end, output, status, error, by })?;
                     return Ok(Flow::On);
                 }
-                Done::Badly { error, status, by, may_retry } => (error, status, by, may_retry),
+                Done::Failed { error, status, by, may_retry } => (error, status, by, may_retry),
             };
             if may_retry && attempts <= step.retry.count {
                 let wait = wait_before(step, attempts);
@@ -217,15 +217,15 @@ impl Engine<'_> {
                 self.take_for_done(path, "its check", None)?;
                 return Ok(Settled::Done);
             }
-            Some(Ok(Err(Unmet::NotSo(_)))) if alive.is_empty() => {
+            Some(Ok(Err(Unmet::False(_)))) if alive.is_empty() => {
                 settled(false, "its check")?;
                 return Ok(Settled::Repeat);
             }
-            None | Some(Ok(Err(Unmet::Untold(_)))) if step.may_repeat() && alive.is_empty() => {
+            None | Some(Ok(Err(Unmet::Unknown(_)))) if step.may_repeat() && alive.is_empty() => {
                 settled(false, "it may be repeated")?;
                 return Ok(Settled::Repeat);
             }
-            Some(Ok(Err(Unmet::Untold(why)))) => remark = format!("; its check was inconclusive: {why}"),
+            Some(Ok(Err(Unmet::Unknown(why)))) => remark = format!("; its check was inconclusive: {why}"),
             _ => {}
         }
         let why = format!("{}{remark}", unseen(&alive));

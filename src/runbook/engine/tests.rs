@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::Value;
 
-use super::{Context, Reached, carry_out};
+use super::{Context, Reached, execute};
 use crate::base::monitor::Interrupt;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
@@ -136,7 +136,7 @@ impl World {
             inbox: self.runs.inbox(run),
             is_patient,
         };
-        carry_out(journal, state, &context).unwrap()
+        execute(journal, state, &context).unwrap()
     }
 
     /// A child of another test holds the lock of whatever was open when it was made, until it is a program.

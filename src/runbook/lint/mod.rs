@@ -173,9 +173,9 @@ fn strangers(runbook: &Runbook, step: &Step, context: &Context) -> Vec<Mistake> 
     let defaults =
         runbook.inputs.iter().filter_map(|one| Some((one.name.clone(), one.value.default.clone()?)));
     let values = serde_json::json!({ "inputs": defaults.collect::<serde_json::Map<_, _>>() });
-    let told = if let Action::Notify(notify) = &step.action { notify.to.as_slice() } else { &[] };
+    let recipients = if let Action::Notify(notify) = &step.action { notify.to.as_slice() } else { &[] };
     let mut findings = Vec::new();
-    for to in told.iter().chain(step.action.asks().into_iter().flat_map(|asking| &asking.notify)) {
+    for to in recipients.iter().chain(step.action.asks().into_iter().flat_map(|asking| &asking.notify)) {
         let Some(name) = to.render(&values).ok().filter(|name| !known.contains(name)) else { continue };
         let origin = if to.is_plain() { "" } else { " (the default of this input)" };
         let text = format!("there is no contact, group or channel \"{name}\"{origin} in the configuration");

@@ -177,8 +177,8 @@ fn shortfall(step: &StepState) -> Option<String> {
         ["backup", "restore", "rescue", "drill", "database", "plan"].contains(&step.kind.as_str());
     let status = step.status.filter(|status| by_lifeboat && *status != 0)?;
     let kind = ErrorKind::ALL.into_iter().find(|kind| i64::from(kind.exit_status()) == status)?;
-    let told = step.output.get("summary").and_then(|text| text.as_str());
-    Some(told.unwrap_or(kind.meaning()).to_owned())
+    let summary = step.output.get("summary").and_then(|text| text.as_str());
+    Some(summary.unwrap_or(kind.meaning()).to_owned())
 }
 
 /// Whether skipping the step left work undone, unlike a branch that `when` did not take.

@@ -90,8 +90,8 @@ pub fn document(report: &Report) -> Document {
         Body::Tasks(report.gaps.iter().map(gap).collect())
     };
     document.add("Gaps", gaps);
-    let told = |step: &StepReport| Some(format!("{}: {}", step.step, step.summary.as_ref()?));
-    let back: Vec<String> = report.steps.iter().filter_map(told).collect();
+    let summary_of = |step: &StepReport| Some(format!("{}: {}", step.step, step.summary.as_ref()?));
+    let back: Vec<String> = report.steps.iter().filter_map(summary_of).collect();
     if !back.is_empty() {
         document.add("What was recovered", Body::Lines(back));
     }

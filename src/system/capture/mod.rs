@@ -110,7 +110,7 @@ impl Section {
     }
 }
 
-struct Yield {
+struct CollectorOutput {
     index: usize,
     section: Section,
     kept: Vec<Kept>,
@@ -175,7 +175,7 @@ fn start(
     options: &Options,
     interrupt: &Interrupt,
     deadline: Instant,
-) -> Receiver<Yield> {
+) -> Receiver<CollectorOutput> {
     let (sender, yields) = mpsc::channel();
     for (index, (name, collect)) in COLLECTORS.into_iter().enumerate() {
         let mut probe = Probe::new(Arc::clone(machine), interrupt.clone(), deadline);
@@ -187,7 +187,7 @@ fn start(
             let Probe { kept, warnings, is_timed_out, .. } = probe;
             // The receiver is gone if the result is too late.
             let elapsed = begun.elapsed();
-            let _ = sender.send(Yield { index, section, kept, warnings, is_timed_out, elapsed });
+            let _ = sender.send(CollectorOutput { index, section, kept, warnings, is_timed_out, elapsed });
         };
         // If spawning fails, the sender is dropped and the collector is reported as having no result.
         drop(thread::Builder::new().name(format!("capture-{name}")).spawn(work));
@@ -212,7 +212,7 @@ fn give_up(name: &str, elapsed: Duration, limit: Duration) -> CollectorReport {
 }
 
 /// Adds the result of a collector to the document.
-fn take(mut one: Yield, captured: &mut Captured) {
+fn take(mut one: CollectorOutput, captured: &mut Captured) {
     let state = &mut captured.state;
     let Section { mut is_empty, json_bytes, put } = one.section;
     if json_bytes > limits::SYSTEM_SECTION_MAX_BYTES {

@@ -12,16 +12,17 @@ pub const SCHEMA: &str = "lifeboat.database/1";
 /// The manifest's role among the attachment's files.
 pub const ROLE: &str = "manifest";
 
-/// Counts the tables, excluding temporary tables and those owned by extensions.
+/// Counts PostgreSQL's tables, excluding temporary tables and those owned by extensions.
 pub const POSTGRES_TABLES: &str = "SELECT count(*) FROM pg_class c \
-                          WHERE relkind IN ('r', 'p') AND relpersistence <> 't' \
-                      AND relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema') \
-                      AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
+    WHERE relkind IN ('r', 'p') AND relpersistence <> 't' \
+    AND relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema') \
+    AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
 
-/// Counts the tables in the current database, excluding the marker table created by a load.
-pub const MYSQL_TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables WHERE table_schema = DATABASE() \
-                      AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') \
-                      AND table_name <> 'lifeboat_loaded'";
+/// Counts MySQL's tables in the current database, excluding the marker table created by a load.
+pub const MYSQL_TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables \
+    WHERE table_schema = DATABASE() \
+    AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') \
+    AND table_name <> 'lifeboat_loaded'";
 
 /// The origin of a dump, and the expected results of queries on a restored database.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

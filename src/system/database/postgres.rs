@@ -109,7 +109,7 @@ impl Source {
     /// The databases to dump, in groups that are snapshotted together. Reports any that refuse connections.
     fn groups(&self, all: Vec<Found>, sink: &mut dyn Sink) -> Result<Vec<Vec<String>>, ContributeError> {
         let is_named = |name: &str| self.spec.databases.iter().any(|one| one == name);
-        let meant = all.into_iter().filter(|one| self.spec.is_meant(&one.name));
+        let meant = all.into_iter().filter(|one| self.spec.is_selected(&one.name));
         let meant = meant.filter(|one| one.name != "template0" || is_named(&one.name));
         let (open, closed): (Vec<Found>, Vec<Found>) = meant.partition(|one| one.is_open);
         if !closed.is_empty() {

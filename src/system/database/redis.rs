@@ -116,8 +116,8 @@ impl Source {
         let server = self.query(client, &["INFO", "server"])?;
         let version = info(&server, "valkey_version").or_else(|| info(&server, "redis_version"));
         let Some(version) = version else {
-            let said = server.lines().next().unwrap_or_default();
-            return Err(ContributeError(format!("{client} cannot reach the server: {said}")));
+            let first_line = server.lines().next().unwrap_or_default();
+            return Err(ContributeError(format!("{client} cannot reach the server: {first_line}")));
         };
         into.version = Some(version);
         let keyspace = self.query(client, &["INFO", "keyspace"])?;

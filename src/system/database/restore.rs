@@ -143,8 +143,9 @@ impl Target {
 
     /// `--flag=value` for each value that is set.
     fn flags(&self, flags: &[(&str, &Option<String>)]) -> Vec<String> {
-        let said = flags.iter().filter_map(|(flag, value)| Some(format!("{flag}={}", value.as_ref()?)));
-        said.collect()
+        let options_given =
+            flags.iter().filter_map(|(flag, value)| Some(format!("{flag}={}", value.as_ref()?)));
+        options_given.collect()
     }
 }
 

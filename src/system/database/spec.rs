@@ -155,7 +155,7 @@ impl DatabaseSpec {
     }
 
     /// True if the database `name` is to be dumped.
-    pub fn is_meant(&self, name: &str) -> bool {
+    pub fn is_selected(&self, name: &str) -> bool {
         let named = |list: &[String]| list.iter().any(|one| one == name);
         (self.databases.is_empty() || named(&self.databases)) && !named(&self.exclude) && !is_unfinished(name)
     }
@@ -207,9 +207,9 @@ mod tests {
     fn what_a_restore_has_not_finished_is_not_dumped() {
         let spec = DatabaseSpec::new("main", Engine::Postgres);
         for name in ["shop_lifeboat_loading", "shop_lifeboat_old", "shop_lifeboat_12ab34cd"] {
-            assert!(!spec.is_meant(name), "{name}");
+            assert!(!spec.is_selected(name), "{name}");
         }
-        assert!(spec.is_meant("shop") && spec.is_meant("my_lifeboat_station"));
+        assert!(spec.is_selected("shop") && spec.is_selected("my_lifeboat_station"));
     }
 
     #[test]

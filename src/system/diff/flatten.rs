@@ -100,7 +100,7 @@ fn text(value: &Value) -> String {
 }
 
 fn summary(value: &Value) -> String {
-    const TELLING: [&str; 19] = [
+    const IDENTIFYING: [&str; 19] = [
         "version",
         "state",
         "source",
@@ -124,7 +124,7 @@ fn summary(value: &Value) -> String {
     if !value.is_object() {
         return text(value);
     }
-    let fields = TELLING.iter().filter_map(|name| {
+    let fields = IDENTIFYING.iter().filter_map(|name| {
         let value = value.get(name).filter(|value| !value.is_object())?;
         let is_list = value.as_array().is_some_and(|list| list.iter().any(Value::is_object));
         (!is_list).then(|| format!("{name} {}", text(value)))

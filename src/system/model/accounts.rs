@@ -31,7 +31,7 @@ pub struct User {
     /// The second field of `shadow`, verbatim; `None` if `shadow` was not read.
     pub password_hash: Option<Sensitive>,
     /// Password ageing settings from `shadow`.
-    pub ageing: Ageing,
+    pub ageing: PasswordAgeing,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -51,7 +51,7 @@ pub enum Password {
 /// The ageing fields of `shadow`, as days since 1970-01-01 or durations in days; `None` if empty.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Ageing {
+pub struct PasswordAgeing {
     pub changed_day: Option<i64>,
     pub minimum_days: Option<i64>,
     pub maximum_days: Option<i64>,

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::system::model::Sensitive;
-use crate::system::model::accounts::{Ageing, Group, Password, SubordinateRange, User};
+use crate::system::model::accounts::{Group, Password, PasswordAgeing, SubordinateRange, User};
 
 /// Parses `passwd`, merging in `shadow` if available.
 pub fn parse_users(passwd: &str, shadow: Option<&str>) -> Vec<User> {
@@ -51,7 +51,7 @@ fn read_shadow(line: &str, user: &mut User) {
     let hash = fields.get(1).copied().unwrap_or_default();
     user.password = password_state(hash);
     user.password_hash = Some(Sensitive::new(hash));
-    user.ageing = Ageing {
+    user.ageing = PasswordAgeing {
         changed_day: number(2),
         minimum_days: number(3),
         maximum_days: number(4),

@@ -35,7 +35,7 @@ fn interface(item: &Value) -> Option<Interface> {
 
 /// The settings for recreating a bridge, bond, VLAN or tunnel, without timers and counters.
 fn settings(data: &Value) -> BTreeMap<String, String> {
-    const PASSING: [&str; 9] = [
+    const VOLATILE: [&str; 9] = [
         "hello_timer",
         "tcn_timer",
         "topology_change_timer",
@@ -47,7 +47,7 @@ fn settings(data: &Value) -> BTreeMap<String, String> {
         "active_slave",
     ];
     let Some(fields) = data.as_object() else { return BTreeMap::new() };
-    let kept = fields.iter().filter(|(key, value)| !PASSING.contains(&key.as_str()) && !value.is_null());
+    let kept = fields.iter().filter(|(key, value)| !VOLATILE.contains(&key.as_str()) && !value.is_null());
     kept.map(|(key, value)| (key.clone(), json::plain(value))).collect()
 }
 

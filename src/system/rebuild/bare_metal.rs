@@ -34,7 +34,7 @@ pub fn captured_disk<'a>(storage: &'a Storage, wanted: &DiskIdentity) -> Result<
         DeviceKind::Disk(disk) => Some((device, disk)),
         _ => None,
     });
-    let matches: Vec<_> = disks.clone().filter(|(device, disk)| is_meant(device, disk, wanted)).collect();
+    let matches: Vec<_> = disks.clone().filter(|(device, disk)| is_selected(device, disk, wanted)).collect();
     let show = |(device, disk): &(&Device, &Disk)| identity_of(device, disk).to_string();
     match matches.as_slice() {
         [(device, _)] => Ok(device),
@@ -50,7 +50,7 @@ pub fn captured_disk<'a>(storage: &'a Storage, wanted: &DiskIdentity) -> Result<
 }
 
 /// True if `wanted` identifies this disk, by WWN and serial number if given, otherwise by path.
-fn is_meant(device: &Device, disk: &Disk, wanted: &DiskIdentity) -> bool {
+fn is_selected(device: &Device, disk: &Disk, wanted: &DiskIdentity) -> bool {
     let own = identity_of(device, disk);
     if !wanted.is_anonymous() {
         return wanted.names(&own);

@@ -31,7 +31,7 @@ pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), Rebui
         needs.push(action.id.clone());
         rebuild.actions.push(action);
     }
-    let maker = Maker { stack, is_rpm: stack.state.packages.manager == PackageManager::Rpm };
+    let maker = BootPlanner { stack, is_rpm: stack.state.packages.manager == PackageManager::Rpm };
     let mut add = |id: &str, title: &str, commands: Vec<CommandLine>| {
         let action = step(id, title, commands.into(), &needs);
         needs.push(action.id.clone());
@@ -85,12 +85,12 @@ fn bind(root: &str, path: &str, needs: &[String]) -> Action {
 /// An id, a title and the commands.
 type Made = (String, String, Vec<CommandLine>);
 
-struct Maker<'a> {
+struct BootPlanner<'a> {
     stack: &'a Stack<'a>,
     is_rpm: bool,
 }
 
-impl Maker<'_> {
+impl BootPlanner<'_> {
     fn inside(&self, words: &[&str]) -> CommandLine {
         CommandLine::new(words.iter().copied()).within(self.stack.root)
     }

@@ -49,7 +49,7 @@ pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, Rebuil
     let holds = physical.iter().all(|(device, _)| stack.size(&device.key) >= device.size_bytes);
     let mut commands = match group.backup.as_deref().filter(|_| plain && holds && !has_snapshots) {
         Some(backup) => restored(stack, name, backup, &physical),
-        None => anew(stack, group, &physical, &volumes)?,
+        None => recreated(stack, group, &physical, &volumes)?,
     };
     commands.extend(grown(stack, group, &physical, &volumes));
     let on: Vec<String> = physical.iter().map(|(device, _)| stack.node(device)).collect();
@@ -113,7 +113,7 @@ fn restored(
     commands
 }
 
-fn anew(
+fn recreated(
     stack: &Stack<'_>,
     group: &VolumeGroup,
     physical: &[(&Device, &PhysicalVolume)],
@@ -145,12 +145,12 @@ fn anew(
         if INNER.contains(&volume.segment_type.as_str()) {
             continue;
         }
-        commands.push(volume_anew(device, volume)?);
+        commands.push(create_volume(device, volume)?);
     }
     Ok(commands)
 }
 
-fn volume_anew(device: &Device, volume: &LogicalVolume) -> Result<CommandLine, RebuildError> {
+fn create_volume(device: &Device, volume: &LogicalVolume) -> Result<CommandLine, RebuildError> {
     let size = format!("{}b", device.size_bytes);
     let mut argv: Vec<String> = ["lvcreate", "--yes", "--wipesignatures", "y"].map(Into::into).to_vec();
     argv.extend(["--name".to_owned(), volume.name.clone()]);

@@ -244,7 +244,7 @@ struct Record {
 }
 
 /// Snapshots that have been created. Dropping this value removes them on a best-effort basis.
-pub struct Made<'r> {
+pub struct VolumeSnapshots<'r> {
     /// Pairs of an original directory and the snapshot directory to read instead.
     pub redirects: Vec<(PathBuf, PathBuf)>,
     record: PathBuf,
@@ -273,7 +273,7 @@ pub fn make<'r>(
     record: &Path,
     runner: &'r dyn Runner,
     remover: &'r dyn Runner,
-) -> Result<Made<'r>, VolumeError> {
+) -> Result<VolumeSnapshots<'r>, VolumeError> {
     let removals: Vec<Removal> = planned.iter().rev().flat_map(|one| one.remove.iter().cloned()).collect();
     let text = serde_json::to_vec_pretty(&Record { removals: removals.clone() })
         .map_err(|error| VolumeError::Record { path: record.to_owned(), source: error.into() })?;
@@ -283,7 +283,13 @@ pub fn make<'r>(
     atomic_write(record, &text)
         .map_err(|source| local("the record of snapshots cannot be written", source))?;
     let redirects = planned.iter().map(|one| (one.origin.clone(), one.place.clone())).collect();
-    let made = Made { redirects, record: record.to_owned(), removals, runner: remover, is_removed: false };
+    let made = VolumeSnapshots {
+        redirects,
+        record: record.to_owned(),
+        removals,
+        runner: remover,
+        is_removed: false,
+    };
     for argv in planned.iter().flat_map(|one| &one.create) {
         // On an error `made` is dropped, which removes the snapshots created so far.
         runner.run(&words(argv))?;
@@ -291,7 +297,7 @@ pub fn make<'r>(
     Ok(made)
 }
 
-impl Made<'_> {
+impl VolumeSnapshots<'_> {
     pub fn remove(mut self) -> Result<(), VolumeError> {
         self.is_removed = true;
         remove_all(&self.removals, self.runner)?;
@@ -300,7 +306,7 @@ impl Made<'_> {
     }
 }
 
-impl Drop for Made<'_> {
+impl Drop for VolumeSnapshots<'_> {
     fn drop(&mut self) {
         if !self.is_removed && remove_all(&self.removals, self.runner).is_ok() {
             // If something cannot be removed now, the record remains, and the next run tries again.

@@ -34,7 +34,7 @@ pub fn figures(report: &BackupReport, replicas: Option<&SetState>) -> Figures {
 }
 
 /// Prints the summary of a finished backup.
-pub fn tell(
+pub fn print_result(
     context: &Context,
     task: &Task<'_>,
     report: &BackupReport,

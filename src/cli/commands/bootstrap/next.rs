@@ -14,12 +14,12 @@ const TARGET: &str = "restored";
 
 /// Returns the command that restores the jobs in `settings` (or all hosts), and the hosts it omits.
 pub fn commands(
-    shelf: &SnapshotList,
+    snapshot_list: &SnapshotList,
     host: Option<&str>,
     settings: &Settings,
     options: &str,
 ) -> (Vec<String>, Vec<String>) {
-    let all: BTreeSet<&str> = shelf.snapshots.iter().map(|snapshot| snapshot.host.as_str()).collect();
+    let all: BTreeSet<&str> = snapshot_list.snapshots.iter().map(|snapshot| snapshot.host.as_str()).collect();
     if all.is_empty() {
         return (Vec::new(), Vec::new());
     }

@@ -13,7 +13,7 @@ use crate::text::{escape, format};
 const ALARM_FINDINGS: usize = 5;
 
 /// Prints the result; the replicas in `away` could not be read.
-pub fn tell(context: &Context, report: &CheckReport, away: &[&str]) -> CommandResult {
+pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> CommandResult {
     let style = context.output.style;
     let mut text = String::new();
     for finding in &report.findings {

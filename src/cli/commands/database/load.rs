@@ -35,7 +35,7 @@ impl Secrets {
 }
 
 /// Runs an action's commands until one fails. Returns true if an earlier attempt already did the action.
-pub fn carry_out(
+pub fn execute(
     reading: &Reading<'_>,
     snapshot: &Snapshot,
     action: &Action,

@@ -31,7 +31,7 @@ pub struct ActionRow<'a> {
 }
 
 /// An action for display, with commands that read from `snapshot`.
-pub fn told<'a>(action: &'a Action, snapshot: &str) -> ActionRow<'a> {
+pub fn row_of<'a>(action: &'a Action, snapshot: &str) -> ActionRow<'a> {
     let commands = match &action.operation {
         Operation::Run { commands } => {
             commands.iter().map(|command| command.display_with(snapshot)).collect()

@@ -135,19 +135,19 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
     let actions = restore::actions(attachment, manifest.as_ref(), &target)
         .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
     let id = snapshot.id.short();
-    let mut told: Vec<ActionRow<'_>> = actions.iter().map(|action| report::told(action, &id)).collect();
+    let mut rows: Vec<ActionRow<'_>> = actions.iter().map(|action| report::row_of(action, &id)).collect();
     let mut is_whole = true;
     if !args.dry_run {
         context.output.note(&format!("loading {} from {}", attachment.name, describe(&snapshot)));
         let secrets = args.secrets(attachment)?;
         let loading = Loading { reading: &reading, snapshot: &snapshot, attachment, secrets };
-        let mut failures = loading.carry_out(&actions, &mut told);
+        let mut failures = loading.execute(&actions, &mut rows);
         // Start a server only if the first action found none; a later failure means that the server died.
-        if let Some(why) = told.first().and_then(|first| first.failed.as_deref())
+        if let Some(why) = rows.first().and_then(|first| first.failed.as_deref())
             && server::start_empty(attachment.engine.as_deref().unwrap_or_default(), why, context)?
         {
-            told.iter_mut().for_each(|told| told.failed = None);
-            failures = loading.carry_out(&actions, &mut told);
+            rows.iter_mut().for_each(|rows| rows.failed = None);
+            failures = loading.execute(&actions, &mut rows);
         }
         if failures.is_err() {
             opened.finish();
@@ -159,7 +159,7 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
         is_whole = failures.is_empty();
     }
     opened.finish();
-    let shown = report::show(context, &snapshot, (attachment, manifest.as_ref()), told, args.dry_run)?;
+    let shown = report::show(context, &snapshot, (attachment, manifest.as_ref()), rows, args.dry_run)?;
     let is_whole = is_whole && attachment.fault.is_none();
     Ok(if is_whole && unread.is_none() { shown } else { Outcome::Told(ErrorKind::Partial) })
 }
@@ -196,27 +196,27 @@ struct Loading<'a> {
 impl Loading<'_> {
     /// Runs every action whose dependencies have completed. Returns the failures as `Ok` if something was
     /// restored despite them, and fails otherwise.
-    fn carry_out(&self, actions: &[Action], told: &mut [ActionRow<'_>]) -> Result<Vec<Failure>, Failure> {
+    fn execute(&self, actions: &[Action], rows: &mut [ActionRow<'_>]) -> Result<Vec<Failure>, Failure> {
         let mut failures = Vec::new();
         let mut done: BTreeSet<&str> = BTreeSet::new();
-        for (action, told) in actions.iter().zip(told) {
+        for (action, rows) in actions.iter().zip(rows) {
             if !action.needs.iter().all(|need| done.contains(need.as_str())) {
                 continue;
             }
             let begun = Instant::now();
             let instead = action.instead(|id| !done.contains(id));
-            match load::carry_out(
+            match load::execute(
                 self.reading,
                 self.snapshot,
                 instead.as_ref().unwrap_or(action),
                 &self.secrets,
             ) {
                 Ok(was_done) => {
-                    (told.was_done, told.duration_seconds) = (was_done, Some(begun.elapsed().as_secs_f64()));
+                    (rows.was_done, rows.duration_seconds) = (was_done, Some(begun.elapsed().as_secs_f64()));
                     done.insert(&action.id);
                 }
                 Err(failure) => {
-                    told.failed = Some(failure.message().to_owned());
+                    rows.failed = Some(failure.message().to_owned());
                     let hint = hint(self.attachment, &failure);
                     failures.push((failure.context(format!("cannot {}", action.title)), hint, action));
                     if self.reading.interrupt.is_set() {
@@ -239,11 +239,11 @@ impl Loading<'_> {
             let (first, hint, action) = failures.swap_remove(0);
             return Err(first.hint(hint.unwrap_or_else(|| next(action))));
         }
-        let told = |(failure, hint, _): (Failure, Option<String>, _)| match hint {
+        let rows = |(failure, hint, _): (Failure, Option<String>, _)| match hint {
             Some(hint) => failure.hint(hint),
             None => failure,
         };
-        let mut failures: Vec<Failure> = failures.into_iter().map(told).collect();
+        let mut failures: Vec<Failure> = failures.into_iter().map(rows).collect();
         if !missing.is_empty() {
             let what = format!("{lacking}; fix the cause, and repeat the command with{missing}");
             failures.push(Failure::new(ErrorKind::Partial, what));

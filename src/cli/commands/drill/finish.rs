@@ -9,17 +9,17 @@ use crate::cli::exit::Failure;
 use crate::cli::notifying::{self, Activity};
 use crate::drill::record::{Drill, Finding, Rehearsal, SCHEMA, Verdict};
 use crate::drill::report::{report, summary};
-use crate::drill::{evidence, shelf};
+use crate::drill::{evidence, saved};
 use crate::notify::alarm::advice;
 use crate::notify::event::Outcome as EventOutcome;
 use crate::repo::open::Repository;
 use crate::sys::process;
 use crate::text::escape;
 
-const FINDINGS_TOLD: usize = 20;
+const FINDINGS_LISTED_MAX: usize = 20;
 
 /// Records one rehearsal of the drill `id`, and raises its event.
-pub fn tell(one: &Rehearsal, id: &str, of_repository: &Activity, context: &Context) {
+pub fn record_and_notify(one: &Rehearsal, id: &str, of_repository: &Activity, context: &Context) {
     let own = notifying::host(context);
     let is_own = one.snapshots.iter().all(|tested| tested.host == own);
     let name = one.job.clone().filter(|_| is_own).unwrap_or_else(|| one.name.clone());
@@ -35,7 +35,7 @@ pub fn tell(one: &Rehearsal, id: &str, of_repository: &Activity, context: &Conte
     };
     activity.says = (outcome == EventOutcome::Missed).then(|| "missed an objective".into());
     let line = |finding: &Finding| format!("{}: {}\n", finding.what, finding.why);
-    let text: String = one.findings.iter().take(FINDINGS_TOLD).map(line).collect();
+    let text: String = one.findings.iter().take(FINDINGS_LISTED_MAX).map(line).collect();
     let status = one.verdict().kind().map_or(0, |kind| kind.exit_status());
     notifying::note(context, &activity, recorded, status, &text);
     let command = match one.verdict() {
@@ -70,7 +70,7 @@ pub fn keep(
 ) -> Result<(), Failure> {
     drill.summary = summary(drill);
     let envelope = evidence::sign(repository, drill)?;
-    let file = shelf::put(state_dir, drill, &envelope)?;
+    let file = saved::put(state_dir, drill, &envelope)?;
     if let Err(error) = evidence::publish(repository, drill, &envelope) {
         let failure = Failure::from(&error);
         let told = escape::text(failure.message());

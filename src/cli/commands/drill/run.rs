@@ -7,7 +7,7 @@ use crate::base::hex;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::drill::RunArgs;
-use crate::cli::commands::drill::finish::{begun, keep, tell};
+use crate::cli::commands::drill::finish::{begun, keep, record_and_notify};
 use crate::cli::commands::drill::show::objectives;
 use crate::cli::commands::man::RESTORE_SCRIPT;
 use crate::cli::commands::plan::build::{holds, read};
@@ -20,9 +20,9 @@ use crate::cli::notifying::{self, Activity};
 use crate::cli::{opening, published};
 use crate::crypto::derive::random_bytes;
 use crate::drill::error::DrillError;
-use crate::drill::prepare::{self, Prepared, is_meant, name_of, of_plan, of_snapshot};
+use crate::drill::prepare::{self, Prepared, is_selected, name_of, of_plan, of_snapshot};
 use crate::drill::record::{Drill, Rehearsal};
-use crate::drill::rehearse::carry_out;
+use crate::drill::rehearse::execute;
 use crate::drill::scratch::Scratch;
 use crate::drill::tool_less::{self, Tools};
 use crate::plan::file::model::PlanFile;
@@ -50,7 +50,7 @@ pub fn run(args: &RunArgs, context: &Context) -> CommandResult {
     match drill(args, context, &choice) {
         Ok(drill) => {
             notifying::resolve(context, &activity, None);
-            drill.rehearsals.iter().for_each(|one| tell(one, &drill.id, &activity, context));
+            drill.rehearsals.iter().for_each(|one| record_and_notify(one, &drill.id, &activity, context));
             Ok(drill.result.kind().map_or(Outcome::Done, Outcome::Told))
         }
         Err(failure) => {
@@ -128,22 +128,22 @@ fn subjects(
     context: &Context,
     repository: &Repository,
 ) -> Result<(Vec<Subject>, Vec<Missing>), Failure> {
-    let shelf = SnapshotList::read(repository.client(), repository.keyring())?;
-    if let Some(damage) = shelf.damage(|_| true) {
+    let snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
+    if let Some(damage) = snapshot_list.damage(|_| true) {
         context.read_past(&damage);
     }
     let now = SystemClock.now();
-    shelf.wrong_dates(now).iter().for_each(|warning| context.output.warn(warning));
-    let mut newest = shelf.newest_of_each(now);
+    snapshot_list.wrong_dates(now).iter().for_each(|warning| context.output.warn(warning));
+    let mut newest = snapshot_list.newest_of_each(now);
     newest.sort_by_key(|snapshot| name_of(snapshot));
     let own = |snapshot: &Snapshot| {
         let all: Vec<&Snapshot> =
-            shelf.snapshots.iter().filter(|other| series(other) == series(snapshot)).collect();
+            snapshot_list.snapshots.iter().filter(|other| series(other) == series(snapshot)).collect();
         let number = u64::from_le_bytes(random_bytes()) % all.len() as u64;
         let chosen = if args.random { all[number as usize] } else { snapshot };
         Subject::Snapshot(Box::new(chosen.clone()))
     };
-    let mut missing = undrilled(context, repository, &shelf)?;
+    let mut missing = undrilled(context, repository, &snapshot_list)?;
     missing.retain(|job| args.names.is_empty() || args.names.iter().any(|name| is_named(name, job)));
     let mut subjects = Vec::new();
     for name in &args.names {
@@ -153,7 +153,7 @@ fn subjects(
             continue;
         }
         let before = subjects.len();
-        subjects.extend(newest.iter().filter(|one| is_meant(name, one)).map(|snapshot| own(snapshot)));
+        subjects.extend(newest.iter().filter(|one| is_selected(name, one)).map(|snapshot| own(snapshot)));
         if subjects.len() == before && !missing.iter().any(|job| is_named(name, job)) {
             let there: Vec<String> = newest.iter().map(|one| name_of(one)).collect();
             return Err(Failure::usage(format!("no job, host or plan file is called {name}"))
@@ -287,7 +287,7 @@ fn with_plans(
     context.output.note(&format!("restoring into {place}, which takes up to {}", format::size(needed)));
     let (mut rehearsals, mut all_ended) = (Vec::new(), true);
     for prepared in prepared {
-        let (rehearsal, has_ended) = carry_out(rehearsing, prepared)?;
+        let (rehearsal, has_ended) = execute(rehearsing, prepared)?;
         rehearsals.push(rehearsal);
         all_ended &= has_ended;
     }

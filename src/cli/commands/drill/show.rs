@@ -13,7 +13,7 @@ use crate::drill::due::{Circumstances, EVERY, due, last};
 use crate::drill::evidence::{self, Read};
 use crate::drill::record::{Drill, Rehearsal};
 use crate::drill::report::{junit, report};
-use crate::drill::shelf::{self, RECORD_MAX_BYTES};
+use crate::drill::saved::{self, RECORD_MAX_BYTES};
 use crate::health::objectives::Objectives;
 use crate::repo::pin;
 use crate::sys::clock::SystemClock;
@@ -44,7 +44,7 @@ pub fn due_now(context: &Context, drill: &Drill, one: &Rehearsal, plan: Option<&
 }
 
 pub fn list(context: &Context) -> CommandResult {
-    let drills = shelf::all(&context.state_dir()?);
+    let drills = saved::all(&context.state_dir()?);
     let mut table = Table::of("ID  WHAT…");
     table = table.words("RESULT", Shrink::Never).numbers("RECOVERY").words("STATE", Shrink::End);
     let mut rows = Vec::new();
@@ -78,11 +78,11 @@ fn find(name: &str, context: &Context) -> Result<(Read, PathBuf), Failure> {
     let path = if Path::new(name).is_file() {
         PathBuf::from(name)
     } else {
-        let is_meant = |path: &PathBuf| {
+        let is_selected = |path: &PathBuf| {
             let stem = path.file_stem().unwrap_or_default().to_string_lossy();
             name == "latest" || stem.starts_with(name)
         };
-        shelf::files(&context.state_dir()?).into_iter().rfind(is_meant).ok_or_else(|| {
+        saved::files(&context.state_dir()?).into_iter().rfind(is_selected).ok_or_else(|| {
             Failure::usage(format!("there is no drill {name} on this machine"))
                 .hint("`lifeboat drill list` lists them")
         })?

@@ -96,7 +96,7 @@ pub fn run(args: &CreateArgs, context: &Context) -> CommandResult {
         let document = object! { schema, archive: &path, page, risk, left_out: &left_out, kit: &manifest };
         context.output.document(&document)?;
     } else {
-        tell(&path, page.as_deref(), &risk, &left_out, context)?;
+        print_result(&path, page.as_deref(), &risk, &left_out, context)?;
     }
     Ok(if left_out.is_empty() { Outcome::Done } else { Outcome::Told(ErrorKind::Partial) })
 }
@@ -166,7 +166,7 @@ fn warn(
     Ok(())
 }
 
-fn tell(
+fn print_result(
     archive: &Path,
     page: Option<&Path>,
     risk: &str,
@@ -226,7 +226,7 @@ fn credentials(
         let options = choice.tuning.complete(options);
         let profile = format!("[{}]\n", options.profile.as_deref().unwrap_or("default"));
         let location = options.location();
-        match repository.client().finish(S3Store::new(options, false).lasting_key())? {
+        match repository.client().finish(S3Store::new(options, false).long_term_key())? {
             Some(_) if text.contains(&profile) => {}
             Some(key) => text.push_str(&format!("{profile}{}", key.expose())),
             None if kept.is_some() => context.output.warning(&format!(

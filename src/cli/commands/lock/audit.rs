@@ -60,7 +60,9 @@ pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> Comm
             stores: &audits,
         })?;
     } else {
-        context.output.text(&audits.iter().map(|audit| told(context, audit, within)).collect::<String>())?;
+        context
+            .output
+            .text(&audits.iter().map(|audit| describe_audit(context, audit, within)).collect::<String>())?;
         if locking.count() == 0 {
             let text = "lifeboat: no store of this repository locks its objects (see `lifeboat lock --help`)";
             context.output.note(text);
@@ -117,7 +119,7 @@ fn shortfall(audit: &PlaceAudit, within: Duration) -> String {
     text
 }
 
-fn told(context: &Context, audit: &PlaceAudit, within: Duration) -> String {
+fn describe_audit(context: &Context, audit: &PlaceAudit, within: Duration) -> String {
     let style = context.output.style;
     let name = escape::text(audit.name.as_deref().unwrap_or(&audit.location)).into_owned();
     let objects = format::counted(audit.objects, "object", "objects");
@@ -149,7 +151,7 @@ fn told(context: &Context, audit: &PlaceAudit, within: Duration) -> String {
         for snapshot in audit.snapshots.iter().filter(is_told) {
             let _ = writeln!(text, "    {}", of_snapshot(snapshot));
         }
-        tell_objects(audit, &mut text);
+        list_uncovered(audit, &mut text);
         for line in advice(audit, within) {
             let _ = writeln!(text, "    {line}");
         }
@@ -158,7 +160,7 @@ fn told(context: &Context, audit: &PlaceAudit, within: Duration) -> String {
 }
 
 /// Lists the objects that are not covered. Writing to a string cannot fail.
-fn tell_objects(audit: &PlaceAudit, text: &mut String) {
+fn list_uncovered(audit: &PlaceAudit, text: &mut String) {
     let named = audit.losing + audit.uncovered;
     if named > 0 {
         let (losing, uncovered) = (format::count(audit.losing), format::count(audit.uncovered));

@@ -64,10 +64,10 @@ pub fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandR
         let schema = "lifeboat.lock-extend/1";
         context.output.document(&object! { schema, is_dry_run, window_seconds, unreadable, stores: rows })?;
     } else {
-        tell_unreadable(context, &unreadable);
+        report_unreadable(context, &unreadable);
         for ((place, _), row) in locking.iter().zip(&rows) {
-            locks::tell_troubles(context, place, &row.failures);
-            tell(args, context, row)?;
+            locks::report_failures(context, place, &row.failures);
+            print_result(args, context, row)?;
         }
     }
     Ok(if failed { Outcome::Told(ErrorKind::Objective) } else { Outcome::Done })
@@ -100,9 +100,9 @@ fn shortfall(unreadable: &[ObjectFailure], rows: &[Row]) -> String {
     .collect()
 }
 
-fn tell_unreadable(context: &Context, unreadable: &[ObjectFailure]) {
-    for trouble in unreadable {
-        context.output.warning(&format!("{} cannot be read completely: {}", trouble.key, trouble.why));
+fn report_unreadable(context: &Context, unreadable: &[ObjectFailure]) {
+    for failure in unreadable {
+        context.output.warning(&format!("{} cannot be read completely: {}", failure.key, failure.why));
     }
     if !unreadable.is_empty() {
         context.output.warn(
@@ -161,7 +161,7 @@ fn row(args: &ExtendArgs, place: &Place, plan: ExtendPlan, done: Extended) -> Ro
     }
 }
 
-fn tell(args: &ExtendArgs, context: &Context, row: &Row) -> CommandResult {
+fn print_result(args: &ExtendArgs, context: &Context, row: &Row) -> CommandResult {
     let name = escape::text(row.name.as_deref().unwrap_or(&row.location)).into_owned();
     let objects = format::counted(row.objects, "object", "objects");
     if args.dry_run {

@@ -52,10 +52,10 @@ pub fn run(args: &SweepArgs, context: &Context) -> CommandResult {
         })?;
     } else {
         for row in &rows {
-            tell_kept(context, &row.overwritten, "overwritten");
-            tell_kept(context, &row.deleted, "deleted");
+            report_kept(context, &row.overwritten, "overwritten");
+            report_kept(context, &row.deleted, "deleted");
         }
-        context.output.text(&rows.iter().map(|row| told(args, row)).collect::<String>())?;
+        context.output.text(&rows.iter().map(|row| describe_row(args, row)).collect::<String>())?;
     }
     Ok(if failed { Outcome::Told(ErrorKind::Failed) } else { Outcome::Done })
 }
@@ -92,7 +92,7 @@ fn sweep_one(
 
 /// Explains why versions are kept: an overwritten object, or deleted evidence or runbooks, may indicate an
 /// attack, in which case the hidden version is the good one.
-fn tell_kept(context: &Context, keys: &[String], what: &str) {
+fn report_kept(context: &Context, keys: &[String], what: &str) {
     const SHOWN: usize = 10;
     for key in keys.iter().take(SHOWN) {
         context.output.warning(&format!(
@@ -105,7 +105,7 @@ fn tell_kept(context: &Context, keys: &[String], what: &str) {
     }
 }
 
-fn told(args: &SweepArgs, row: &Row) -> String {
+fn describe_row(args: &SweepArgs, row: &Row) -> String {
     let name = escape::text(row.name.as_deref().unwrap_or(&row.location)).into_owned();
     let versions = format::counted(row.versions, "hidden version", "hidden versions");
     let (done, size) = (if args.dry_run { "would be deleted" } else { "deleted" }, format::size(row.bytes));

@@ -71,7 +71,7 @@ pub fn run(args: &CallTreeArgs, context: &Context) -> CommandResult {
         notifier.drop_pending(id)?;
         notifier.outbox.change(id, |entry| entry.resolved = Some(id.clone()))?;
     }
-    tell(context, &answers, begun.elapsed())?;
+    print_result(context, &answers, begun.elapsed())?;
     match interrupt.is_set() {
         true => Err(Failure::new(ErrorKind::Interrupted, "interrupted; the report above is incomplete")),
         false if answers.iter().all(|one| one.acknowledged) => Ok(Outcome::Done),
@@ -126,7 +126,7 @@ fn answered(contact: &str, id: &EventId, entry: &Entry) -> Answered {
     }
 }
 
-fn tell(context: &Context, answers: &[Answered], waited: Duration) -> CommandResult {
+fn print_result(context: &Context, answers: &[Answered], waited: Duration) -> CommandResult {
     let ok = answers.iter().all(|one| one.acknowledged);
     if context.output.json {
         return context.output.document(&object! {

@@ -102,8 +102,9 @@ fn list(args: &OutboxArgs, context: &Context, notifier: &Notifier<'_>) -> Comman
     let found = notifier.outbox.list().map_err(failed)?;
     let disabled = disabled(notifier)?;
     let is_shown = |entry: &&Entry| {
-        let trouble = |one: &Delivery| matches!(one.state, State::Pending | State::Failed | State::InDoubt);
-        args.all || entry.deliveries.iter().any(trouble) || entry.is_open()
+        let is_undelivered =
+            |one: &Delivery| matches!(one.state, State::Pending | State::Failed | State::InDoubt);
+        args.all || entry.deliveries.iter().any(is_undelivered) || entry.is_open()
     };
     let shown: Vec<&Entry> = found.entries.iter().filter(is_shown).collect();
     let damaged: Vec<String> =
@@ -122,13 +123,13 @@ fn list(args: &OutboxArgs, context: &Context, notifier: &Notifier<'_>) -> Comman
     let zone = Zone::default();
     let mut table = Table::of("EVENT  TIME  DELIVERY  STATUS  REACHED  TITLE…");
     for entry in &shown {
-        let told = entry.deliveries.iter().filter(|one| one.state == State::Delivered).count();
+        let delivered = entry.deliveries.iter().filter(|one| one.state == State::Delivered).count();
         table.row([
             entry.event.id.to_string(),
             zone.show(entry.event.time.seconds),
             state(entry).into(),
             status(entry).into(),
-            format!("{told} of {}", entry.deliveries.len()),
+            format!("{delivered} of {}", entry.deliveries.len()),
             entry.event.title.clone(),
         ]);
     }
@@ -206,7 +207,7 @@ fn show(context: &Context, entry: &Entry) -> CommandResult {
             (None, State::Pending) => format!("pending, due at {}", zone.show(one.due)),
             (None, state) => state.as_str().to_owned(),
         };
-        line("sent to", &format!("{} ({}): {how}", one.whom(), channels.join(", ")));
+        line("sent to", &format!("{} ({}): {how}", one.recipient(), channels.join(", ")));
         if let Some(error) = one.error.as_ref().filter(|_| one.state != State::Delivered) {
             line("", error);
         }

@@ -16,7 +16,7 @@ use crate::plan::apply::{Context as RunContext, Options, apply, choose};
 use crate::plan::artefact::Plan;
 use crate::plan::explain::{estimate, verdict};
 use crate::plan::forecast::State;
-use crate::plan::{explain, shelf};
+use crate::plan::{explain, saved};
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
@@ -24,9 +24,9 @@ use crate::text::{escape, format};
 pub fn run(args: &ApplyArgs, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
     let plan = match &args.plan {
-        None => shelf::newest(&state_dir)?,
+        None => saved::newest(&state_dir)?,
         Some(path) if is_plan_file(path) => of_file(path, args.restart, context)?,
-        Some(path) => shelf::find(&state_dir, path)?,
+        Some(path) => saved::find(&state_dir, path)?,
     };
     let options = options(args);
     if args.dry_run {
@@ -36,7 +36,7 @@ pub fn run(args: &ApplyArgs, context: &Context) -> CommandResult {
     let mut activity = Activity { name: plan.content.name.clone(), ..of_repository };
     activity.fact("plan", plan.short());
     notifying::reported(context, activity, |activity| {
-        carry_out(args, context, &plan, &options, &mut activity.found)
+        execute(args, context, &plan, &options, &mut activity.found)
     })
 }
 
@@ -46,7 +46,7 @@ fn is_plan_file(path: &Path) -> bool {
 }
 
 /// Applies the plan; errors are also written to `found`, for notifications.
-fn carry_out(
+fn execute(
     args: &ApplyArgs,
     context: &Context,
     plan: &Plan,

@@ -17,7 +17,7 @@ use crate::plan::build::{Context as BuildContext, build, hash};
 use crate::plan::explain::{cold, estimate, judgements};
 use crate::plan::file::check::check;
 use crate::plan::file::model::PlanFile;
-use crate::plan::shelf;
+use crate::plan::saved;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::{absolute, read_bounded};
 use crate::text::{escape, format};
@@ -49,7 +49,7 @@ pub fn of_file(path: &Path, restart: bool, context: &Context) -> Result<Plan, Fa
     let state_dir = context.state_dir()?;
     let hash = hash(&source);
     for run in cut_off(&state_dir).iter().rev().filter(|_| !restart) {
-        let plan = shelf::find(&state_dir, Path::new(&run.plan))?;
+        let plan = saved::find(&state_dir, Path::new(&run.plan))?;
         if plan.content.file == hash {
             let began = format::timestamp(run.began);
             context.output.note(&format!("continuing the run of {began}; --restart starts over"));
@@ -89,7 +89,7 @@ fn made(source: &str, file: &PlanFile, context: &Context) -> Result<Plan, Failur
     };
     let plan = build(&build_context)?;
     progress.finish();
-    let removed = shelf::put(&state_dir, &plan)?;
+    let removed = saved::put(&state_dir, &plan)?;
     for warning in &plan.forecast.warnings {
         context.output.note(&format!("warning: {}", escape::text(warning)));
     }

@@ -95,10 +95,10 @@ fn row(record: &RunRecord) -> impl Serialize {
 
 /// The signed records in the repository; an invalid one does not hide the others.
 fn signed(repository: &Repository, context: &Context) -> Result<Vec<RunRecord>, Failure> {
-    let told = |error| Failure::from(PlanError::Evidence(error));
+    let to_failure = |error| Failure::from(PlanError::Evidence(error));
     let (mut records, mut ignored) = (Vec::new(), Vec::new());
-    for run in evidence::runs(repository).map_err(told)? {
-        let last = evidence::last(repository, &run).map_err(told)?;
+    for run in evidence::runs(repository).map_err(to_failure)? {
+        let last = evidence::last(repository, &run).map_err(to_failure)?;
         records.extend(last.found.map(|found| found.record.body.record));
         ignored.extend(last.ignored);
     }
@@ -181,8 +181,8 @@ fn whole(name: &str, context: &Context, state_dir: &Path) -> Result<String, Fail
     let mut known: Vec<String> = here.iter().filter_map(|path| run(path)).collect();
     known.retain(|run| run.starts_with(name));
     if known.is_empty() {
-        let told = |error| Failure::from(PlanError::Evidence(error));
-        known = evidence::runs(&repository(context)?).map_err(told)?;
+        let to_failure = |error| Failure::from(PlanError::Evidence(error));
+        known = evidence::runs(&repository(context)?).map_err(to_failure)?;
         known.retain(|run| run.starts_with(name));
     }
     let hint = "`lifeboat plan runs` lists the runs of this machine, with --repository all signed ones";

@@ -9,7 +9,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::opening;
 use crate::plan::apply::{disks, keep};
 use crate::plan::verify::changes;
-use crate::plan::{explain, shelf};
+use crate::plan::{explain, saved};
 use crate::text::escape;
 use crate::text::report::Report;
 
@@ -22,8 +22,8 @@ pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
     }
     let state_dir = context.state_dir()?;
     let plan = match &args.plan {
-        Some(plan) => shelf::find(&state_dir, plan)?,
-        None => shelf::newest(&state_dir)?,
+        Some(plan) => saved::find(&state_dir, plan)?,
+        None => saved::newest(&state_dir)?,
     };
     let output = &context.output;
     // A plan can be read without its repository.
@@ -51,7 +51,7 @@ pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
 
 pub fn diff(args: &DiffArgs, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
-    let find = |name| shelf::find(&state_dir, name).map_err(Failure::from);
+    let find = |name| saved::find(&state_dir, name).map_err(Failure::from);
     let (old, new) = (find(&args.old)?, find(&args.new)?);
     let found = crate::plan::diff::diff((&old.id, &old.content), (&new.id, &new.content))?;
     if context.output.json {
@@ -78,7 +78,7 @@ pub fn verify(args: &VerifyArgs, context: &Context) -> CommandResult {
         return runs::verify(run, context);
     }
     let state_dir = context.state_dir()?;
-    let plan = shelf::find(&state_dir, &args.plan)?;
+    let plan = saved::find(&state_dir, &args.plan)?;
     let repository = opening::repository(context, None, Role::Restorer)?;
     let indexed = repository.load_index()?;
     let is_begun = keep::open_journal(&state_dir, &plan.id).exists();

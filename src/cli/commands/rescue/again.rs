@@ -139,7 +139,7 @@ fn compared(reading: &Reading<'_>, snapshot: &Snapshot, name: &str) -> Result<Re
     let mut again = Recomparison { differs: false, missing: Vec::new(), lacks: false, has_rows: false, rows };
     for action in actions.iter().filter(|action| action.id.contains(":verify")) {
         again.has_rows |= action.id.contains(":verify-rows:");
-        match load::carry_out(reading, snapshot, action, &secrets) {
+        match load::execute(reading, snapshot, action, &secrets) {
             Ok(_) => {}
             Err(failure) if is_absent(failure.message()) => {
                 again.missing.extend(action.id.split_once(":verify:").map(|(_, name)| name.to_owned()));

@@ -10,7 +10,7 @@ use crate::cli::commands::rescue::Args;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::missing_jobs::{Missing, is_named, missing};
-use crate::drill::prepare::{is_meant, name_of};
+use crate::drill::prepare::{is_selected, name_of};
 use crate::drill::rescues::Rescue;
 use crate::repo::choose::{SnapshotList, host_of};
 use crate::repo::open::Repository;
@@ -23,7 +23,7 @@ use crate::text::escape;
 
 /// The scope and target of a rescue, from the arguments or the prompts.
 pub struct Asked {
-    pub shelf: SnapshotList,
+    pub snapshot_list: SnapshotList,
     /// Jobs without a backup.
     pub missing: Vec<Missing>,
     /// The requested hosts and jobs; empty means all.
@@ -39,25 +39,25 @@ pub fn ask(
     repository: &Repository,
 ) -> Result<Asked, Failure> {
     let now = SystemClock.now();
-    let mut shelf = SnapshotList::read(repository.client(), repository.keyring())?;
-    if let Some(damage) = shelf.damage(|_| true) {
+    let mut snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
+    if let Some(damage) = snapshot_list.damage(|_| true) {
         context.read_past(&damage);
     }
     if let Some(text) = &args.before {
         let time = moment::parse(text, now).map_err(Failure::usage)?;
-        shelf.snapshots.retain(|snapshot| snapshot.time <= time.last);
-        twins::tell_apart(shelf.snapshots.iter_mut());
+        snapshot_list.snapshots.retain(|snapshot| snapshot.time <= time.last);
+        twins::distinguish(snapshot_list.snapshots.iter_mut());
     }
-    shelf.wrong_dates(now).iter().for_each(|warning| context.output.warn(warning));
+    snapshot_list.wrong_dates(now).iter().for_each(|warning| context.output.warn(warning));
     if let Some(rescue) = begun {
-        shelf.snapshots.retain(|snapshot| snapshot.time <= rescue.until);
+        snapshot_list.snapshots.retain(|snapshot| snapshot.time <= rescue.until);
         // Disambiguate the hosts again, so that they get the same names as when the rescue began.
-        twins::tell_apart(shelf.snapshots.iter_mut());
+        twins::distinguish(snapshot_list.snapshots.iter_mut());
         let (names, target) = (rescue.names.clone(), rescue.target.clone());
-        let missing = missing_of(&names, context, repository, &shelf)?;
-        return Ok(Asked { shelf, missing, names, target });
+        let missing = missing_of(&names, context, repository, &snapshot_list)?;
+        return Ok(Asked { snapshot_list, missing, names, target });
     }
-    let newest = shelf.newest_of_each(now);
+    let newest = snapshot_list.newest_of_each(now);
     let there: BTreeSet<String> = newest.iter().map(|one| host_of(one)).collect();
     if there.is_empty() {
         return Err(Failure::usage("the repository has no snapshots, so there is nothing to bring back")
@@ -67,7 +67,7 @@ pub fn ask(
     if names.is_empty() && there.len() > 1 && args.target.is_none() {
         names = which(&there);
     }
-    let unknown = names.iter().find(|name| !newest.iter().any(|one| is_meant(name, one)));
+    let unknown = names.iter().find(|name| !newest.iter().any(|one| is_selected(name, one)));
     if let Some(name) = unknown {
         let there: Vec<String> = newest.iter().map(|one| name_of(one)).collect();
         return Err(Failure::usage(format!("no job or host is called {}", escape::text(name)))
@@ -81,7 +81,7 @@ pub fn ask(
         // This machine can replace only one host; assume the host with the same name.
         names.push(own_host(context)?);
     }
-    let is_asked = |one: &&&Snapshot| names.is_empty() || names.iter().any(|name| is_meant(name, one));
+    let is_asked = |one: &&&Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
     let hosts: BTreeSet<String> = newest.iter().filter(is_asked).map(|one| host_of(one)).collect();
     if target == Path::new("/") && hosts.len() != 1 {
         let hosts = if hosts.is_empty() { there } else { hosts };
@@ -99,8 +99,8 @@ pub fn ask(
              restored unless you name one"
         ));
     }
-    let missing = missing_of(&names, context, repository, &shelf)?;
-    Ok(Asked { shelf, missing, names, target })
+    let missing = missing_of(&names, context, repository, &snapshot_list)?;
+    Ok(Asked { snapshot_list, missing, names, target })
 }
 
 /// Jobs selected by `names` that have no backup.
@@ -108,9 +108,9 @@ fn missing_of(
     names: &[String],
     context: &Context,
     repository: &Repository,
-    shelf: &SnapshotList,
+    snapshot_list: &SnapshotList,
 ) -> Result<Vec<Missing>, Failure> {
-    let mut missing = missing(context, repository, shelf, None)?;
+    let mut missing = missing(context, repository, snapshot_list, None)?;
     missing.retain(|job| names.is_empty() || names.iter().any(|name| is_named(name, job)));
     Ok(missing)
 }

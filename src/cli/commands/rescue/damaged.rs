@@ -5,7 +5,7 @@ use crate::browse::choosing::leave_unreadable;
 use crate::cli::commands::rescue::ask::Asked;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::drill::prepare::{FILES, is_meant, of_nothing};
+use crate::drill::prepare::{FILES, is_selected, of_nothing};
 use crate::drill::record::{Rehearsal, Verdict};
 use crate::drill::rescue::Host;
 use crate::plan::files::reading;
@@ -25,8 +25,9 @@ pub fn leave(
     indexed: &IndexedRepository,
 ) -> Result<Vec<Damaged>, Failure> {
     let reading = reading(indexed, context.interrupt()?);
-    let mut damaged = leave_unreadable(&reading, &mut asked.shelf, SystemClock.now())?;
-    damaged.retain(|(one, _)| asked.names.is_empty() || asked.names.iter().any(|name| is_meant(name, one)));
+    let mut damaged = leave_unreadable(&reading, &mut asked.snapshot_list, SystemClock.now())?;
+    damaged
+        .retain(|(one, _)| asked.names.is_empty() || asked.names.iter().any(|name| is_selected(name, one)));
     for (one, why) in &damaged {
         context.read_past(&format!("skipped {}, which cannot be restored: {why}", describe(one)));
     }
@@ -41,7 +42,7 @@ pub fn note(hosts: &mut Vec<Host>, damaged: &[Damaged], asked: &Asked) {
         let why = format!("it is damaged, so its changes were not restored: {why}");
         job(hosts, &one.host, nothing).find(Verdict::Damage, FILES, what, why);
     }
-    for one in &asked.shelf.unreadable {
+    for one in &asked.snapshot_list.unreadable {
         let what = format!("snapshot {}", one.id.short());
         let why = format!("its record is damaged, so newer data than this may be lost: {}", one.why);
         let is_its = |host: &&mut Host| host_for_key(&host.name) == one.host;

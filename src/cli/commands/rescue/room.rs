@@ -19,13 +19,14 @@ use crate::sys::space::free;
 use crate::text::{escape, format};
 
 /// Reports, per file system, the space that the databases need and the space left after restoring files.
-pub fn tell(plans: &[&Plan], shelf: &SnapshotList, context: &Context) -> Result<(), Failure> {
+pub fn report_space(plans: &[&Plan], snapshot_list: &SnapshotList, context: &Context) -> Result<(), Failure> {
     let steps = plans.iter().flat_map(|plan| &plan.content.steps).filter(|step| step.id.ends_with(":begin"));
     let dumps: BTreeSet<Loading> =
         steps.filter_map(|step| Some((step.snapshot, database_of(step)?.to_owned()))).collect();
     let mut by_device = BTreeMap::new();
     for (id, name) in dumps.difference(&loaded(&context.state_dir()?)) {
-        let mut own = shelf.snapshots.iter().filter(|one| one.id == *id).flat_map(|one| &one.attachments);
+        let mut own =
+            snapshot_list.snapshots.iter().filter(|one| one.id == *id).flat_map(|one| &one.attachments);
         let Some(dump) = own.find(|dump| dump.name == *name) else { continue };
         let host = dump.details.get("host").map_or("localhost", String::as_str);
         let is_here = host.starts_with('/') || ["localhost", "127.0.0.1", "::1"].contains(&host);

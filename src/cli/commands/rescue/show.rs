@@ -135,8 +135,8 @@ fn row(job: &Rehearsal, own: &Tested, plan: Option<&Plan>) -> [String; 8] {
 }
 
 /// Adds dump caveats and commands for starting missing servers to the record of `job`.
-pub fn annotate(job: &mut Rehearsal, shelf: &SnapshotList) {
-    let own = shelf.snapshots.iter().filter(|one| job.snapshots.iter().any(|own| own.id == one.id));
+pub fn annotate(job: &mut Rehearsal, snapshot_list: &SnapshotList) {
+    let own = snapshot_list.snapshots.iter().filter(|one| job.snapshots.iter().any(|own| own.id == one.id));
     for dump in own.flat_map(|one| &one.attachments) {
         job.not_compared.extend(caveats::of(dump).cloned());
         let check = format!("database {}", dump.name);
@@ -151,7 +151,7 @@ pub fn annotate(job: &mut Rehearsal, shelf: &SnapshotList) {
 /// Prints commands for everything that could not be restored or compared completely.
 pub fn next(
     drill: &Drill,
-    shelf: &SnapshotList,
+    snapshot_list: &SnapshotList,
     context: &Context,
     indexed: &IndexedRepository,
 ) -> Result<(), Failure> {
@@ -168,11 +168,11 @@ pub fn next(
             if let Some((_, command)) = finding.why.split_once(again::LOAD) {
                 databases.insert(command.to_owned());
             } else if let Some(name) = finding.check.strip_prefix("database ") {
-                let found = holder(shelf, job, |one| has_dump(one, name));
+                let found = holder(snapshot_list, job, |one| has_dump(one, name));
                 // Replacing what is there might destroy what was just restored.
                 let is_taken =
                     [again::OCCUPIED, again::BEFORE, ELSEWHERE].iter().any(|part| finding.why.contains(part));
-                let its = shelf.snapshots.iter().flat_map(|one| &one.attachments);
+                let its = snapshot_list.snapshots.iter().flat_map(|one| &one.attachments);
                 let mut its = its.filter(|dump| dump.name == name);
                 let to = match its.any(|dump| dump.engine.as_deref() == Some("postgres-base")) {
                     true => " --to DIR",
@@ -184,7 +184,7 @@ pub fn next(
             } else if finding.check == SERVER_FILES {
                 let (what, place) =
                     (shell(&finding.what), format!("{}{}", job.target.trim_end_matches('/'), finding.what));
-                let found = holder(shelf, job, |one| has(&reading, one, &finding.what));
+                let found = holder(snapshot_list, job, |one| has(&reading, one, &finding.what));
                 servers.extend(found.map(|id| {
                     format!("lifeboat restore {id}:{what} --target {} --delete --verify", shell(&place))
                 }));
@@ -192,10 +192,10 @@ pub fn next(
                 let has_file = |one: &Snapshot| has(&reading, one, &finding.what);
                 // An earlier snapshot that this rescue has used for a missing disk has nothing to add.
                 let is_used = |id: &String| {
-                    holder(shelf, job, |one| one.missing.contains(&finding.what)).is_some()
+                    holder(snapshot_list, job, |one| one.missing.contains(&finding.what)).is_some()
                         && job.snapshots.iter().skip(1).any(|used| used.id.short() == *id)
                 };
-                if let Some(id) = holder(shelf, job, has_file).filter(|id| !is_used(id)) {
+                if let Some(id) = holder(snapshot_list, job, has_file).filter(|id| !is_used(id)) {
                     let pattern = shell(&literal_pattern(&finding.what));
                     files.entry((id, &job.target)).or_default().insert(format!(" --include {pattern}"));
                 }
@@ -212,7 +212,7 @@ pub fn next(
         }
         count => format!("run the same command again: it restores the {count} files that {target} lacks"),
     });
-    advise(files.chain(servers).chain(databases), drill, shelf, &reading, context);
+    advise(files.chain(servers).chain(databases), drill, snapshot_list, &reading, context);
     Ok(())
 }
 
@@ -220,7 +220,7 @@ pub fn next(
 fn advise(
     missing: impl Iterator<Item = String>,
     drill: &Drill,
-    shelf: &SnapshotList,
+    snapshot_list: &SnapshotList,
     reading: &Reading<'_>,
     context: &Context,
 ) {
@@ -231,8 +231,12 @@ fn advise(
     if !commands.is_empty() {
         context.output.note(&format!("to restore what is missing:\n  {}", commands.join("\n  ")));
     }
-    let commands: String =
-        drill.rehearsals.iter().flat_map(|job| replacing(job, shelf, reading)).map(complete).collect();
+    let commands: String = drill
+        .rehearsals
+        .iter()
+        .flat_map(|job| replacing(job, snapshot_list, reading))
+        .map(complete)
+        .collect();
     if !commands.is_empty() {
         context
             .output
@@ -258,14 +262,14 @@ fn aside(job: &Rehearsal) -> Option<String> {
 }
 
 /// Commands that replace the existing databases that blocked `job`, each starting on a new line.
-fn replacing(job: &Rehearsal, shelf: &SnapshotList, reading: &Reading<'_>) -> Vec<String> {
+fn replacing(job: &Rehearsal, snapshot_list: &SnapshotList, reading: &Reading<'_>) -> Vec<String> {
     let command = |finding: &Finding| {
         let Some(name) = finding.check.strip_prefix("database ") else {
-            let id = holder(shelf, job, |one| has(reading, one, &finding.what))?;
+            let id = holder(snapshot_list, job, |one| has(reading, one, &finding.what))?;
             let (target, pattern) = (shell(&job.target), shell(&literal_pattern(&finding.what)));
             return Some(format!("\n  lifeboat restore {id} --target {target} --verify --include {pattern}"));
         };
-        let id = holder(shelf, job, |one| has_dump(one, name))?;
+        let id = holder(snapshot_list, job, |one| has_dump(one, name))?;
         let to = format!(" --to {}", shell(&file_of(&job.target, &finding.what)));
         let to = if finding.why == TAKEN { to.as_str() } else { "" };
         Some(format!("\n  lifeboat database restore {id} {}{to} --replace", shell(name)))
@@ -279,10 +283,10 @@ fn has_dump(snapshot: &Snapshot, name: &str) -> bool {
 }
 
 /// The newest snapshot of `job` for which `has` is true.
-fn holder(shelf: &SnapshotList, job: &Rehearsal, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
+fn holder(snapshot_list: &SnapshotList, job: &Rehearsal, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
     let newest =
-        shelf.snapshots.iter().find(|one| Some(one.id) == job.snapshots.first().map(|own| own.id))?;
-    let own = shelf.snapshots.iter().rev().filter(|other| series(other) == series(newest));
+        snapshot_list.snapshots.iter().find(|one| Some(one.id) == job.snapshots.first().map(|own| own.id))?;
+    let own = snapshot_list.snapshots.iter().rev().filter(|other| series(other) == series(newest));
     own.take(SEARCHED_MAX).find(|one| has(one)).map(|one| one.id.short())
 }
 

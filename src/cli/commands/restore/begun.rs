@@ -39,9 +39,9 @@ pub fn go_on(
     if let Some((id, _)) = begun.first().filter(|(id, _)| *id != snapshot.id)
         && !(is_named || args.in_place || args.no_resume)
     {
-        let shelf = SnapshotList::read(repository.client(), repository.keyring())?;
+        let snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
         let is_it = |one: &Snapshot| one.id == *id && series(one) == series(&snapshot);
-        if let Some(earlier) = shelf.snapshots.into_iter().find(is_it) {
+        if let Some(earlier) = snapshot_list.snapshots.into_iter().find(is_it) {
             context.output.note(&format!(
                 "continuing the restore of {}, which was interrupted; --no-resume --delete takes {} instead",
                 describe(&earlier),

@@ -32,11 +32,11 @@ pub fn spare_repository(args: &Args, context: &Context, sources: &[String]) -> R
             let shown = escape::path(place);
             // For a path that does not exist yet, check its nearest existing ancestor.
             let there = place.ancestors().find_map(|above| fs::canonicalize(above).ok()).unwrap_or_default();
-            if lies_in(&there, &repository) {
+            if is_inside(&there, &repository) {
                 return Err(Failure::usage(format!("{shown} is inside the repository itself"))
                     .hint("restore into another directory"));
             }
-            if args.delete && place.exists() && lies_in(&repository, &there) {
+            if args.delete && place.exists() && is_inside(&repository, &there) {
                 return Err(Failure::usage(format!(
                     "the repository is inside {shown}, and --delete could delete it with all backups"
                 ))
@@ -58,7 +58,7 @@ pub fn spare_neighbours(args: &Args) -> Result<(), Failure> {
     let place = Path::new("/").join(path);
     let mut above = place.ancestors().skip(1);
     let there = above.find_map(|above| fs::canonicalize(above).ok()).unwrap_or_default();
-    if !lies_in(&there, target) {
+    if !is_inside(&there, target) {
         return Ok(());
     }
     let (place, target) = (escape::path(&place), escape::path(target));
@@ -68,7 +68,7 @@ pub fn spare_neighbours(args: &Args) -> Result<(), Failure> {
     .hint(format!("write --target {place}, or leave out --delete")))
 }
 
-fn lies_in(path: &Path, directory: &Path) -> bool {
+fn is_inside(path: &Path, directory: &Path) -> bool {
     let identity = |path: &Path| fs::metadata(path).map(|stat| (stat.dev(), stat.ino())).ok();
     let wanted = identity(directory);
     wanted.is_some() && path.ancestors().any(|above| identity(above) == wanted)

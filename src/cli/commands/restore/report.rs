@@ -16,7 +16,7 @@ use crate::store::replicas::status::SetState;
 use crate::text::{escape, format};
 
 /// Maximum number of failures printed as text; the JSON document lists them all.
-const FAILURES_TOLD: usize = 50;
+const FAILURES_LISTED_MAX: usize = 50;
 
 fn action_word(action: Action) -> &'static str {
     match action {
@@ -73,17 +73,21 @@ pub fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
 
 /// Lists the first few of the `count` entries that were not restored exactly.
 fn list(context: &Context, word: &str, failures: &[Failed], count: u64) {
-    for failure in failures.iter().take(FAILURES_TOLD) {
+    for failure in failures.iter().take(FAILURES_LISTED_MAX) {
         let (path, why) = (escape::text(&failure.path), escape::text(&failure.why));
         context.output.warn(&format!("{word} {path}: {why}"));
     }
-    let more = count.saturating_sub(FAILURES_TOLD as u64);
+    let more = count.saturating_sub(FAILURES_LISTED_MAX as u64);
     if more > 0 {
         context.output.warn(&format!("{word} {} more; --json names them", format::count(more)));
     }
 }
 
-pub fn tell(context: &Context, summary: &RestoreSummary, replicas: Option<&SetState>) -> CommandResult {
+pub fn print_result(
+    context: &Context,
+    summary: &RestoreSummary,
+    replicas: Option<&SetState>,
+) -> CommandResult {
     if context.output.json {
         return context.output.document(&WithReplicas { report: summary, replicas });
     }

@@ -46,7 +46,7 @@ pub fn goes_on(context: &Context, activity: &Activity, state: &RunState) {
             let found = format!("It had halted at {step}: {why}");
             notifying::tell(context, &activity, Outcome::Failed, &found);
         }
-        Err(failure) => notifying::trouble(context, &failure),
+        Err(failure) => notifying::report_failure(context, &failure),
     }
 }
 
@@ -82,7 +82,7 @@ pub fn reached(
     if reached == Reached::End(RunEnd::Done)
         && let Err(failure) = end_steps(context, activity, state)
     {
-        notifying::trouble(context, &failure);
+        notifying::report_failure(context, &failure);
     }
     match reached {
         Reached::End(end @ (RunEnd::DoneWithFailures | RunEnd::RolledBack | RunEnd::Aborted)) => {
@@ -132,7 +132,7 @@ pub fn over(context: &Context, activity: &Activity, state: &RunState, end: RunEn
     notifying::note(context, &activity, outcome, kind.exit_status(), &text);
     notifying::resolve(context, &activity, Some(&text));
     if let Err(failure) = end_steps(context, &activity, state) {
-        notifying::trouble(context, &failure);
+        notifying::report_failure(context, &failure);
     }
 }
 

@@ -86,7 +86,7 @@ const FILE_MAX_BYTES: u64 = 1 << 30;
 
 pub fn approve(args: &ApproveArgs, context: &Context) -> CommandResult {
     let deed = if args.refuse { OperatorAction::Refuse } else { OperatorAction::Approve };
-    let (run, step) = meant(args.run.as_deref(), args.step.as_deref(), context)?;
+    let (run, step) = resolve(args.run.as_deref(), args.step.as_deref(), context)?;
     let mut answer = draft(&step, deed, args.name.as_ref());
     answer.note = args.note.clone();
     give(&run, answer, context)
@@ -98,7 +98,7 @@ pub fn ack(args: &AckArgs, context: &Context) -> CommandResult {
         (None, true) => OperatorAction::Fail,
         (None, false) => OperatorAction::Ack,
     };
-    let (run, step) = meant(args.run.as_deref(), args.step.as_deref(), context)?;
+    let (run, step) = resolve(args.run.as_deref(), args.step.as_deref(), context)?;
     let mut answer = draft(&step, deed, args.name.as_ref());
     (answer.note, answer.value) = (args.note.clone(), args.choose.clone());
     if let Some(file) = &args.file {
@@ -141,7 +141,7 @@ pub fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
                     .iter()
                     .for_each(|notifications| close_questions(notifications, &run));
             }
-            told(context, &run, &answer, false, "it is over")
+            report_answer(context, &run, &answer, false, "it is over")
         }
         Err(_) => give(&run, answer, context),
     }
@@ -151,13 +151,13 @@ pub fn abort(args: &AbortArgs, context: &Context) -> CommandResult {
 fn settle_evidence(context: &Context, runs: &Runs, run: &str, read: &Read) {
     let Ok(Some(archive)) = archive(context, Role::Maintainer) else { return };
     let now = SystemClock.now();
-    let mut courier = crate::runbook::evidence::JournalSync::new(
+    let mut journal_sync = crate::runbook::evidence::JournalSync::new(
         archive.clone(),
         run,
         &runs.journal(run),
         &runs.inbox(run),
     );
-    let done = courier.copy(now).and_then(|_| archive.release(&read.state.header.runbook, run, now));
+    let done = journal_sync.copy(now).and_then(|_| archive.release(&read.state.header.runbook, run, now));
     if let Err(error) = done {
         let why = Failure::from(&error);
         context
@@ -172,7 +172,7 @@ fn draft(step: &str, deed: OperatorAction, name: Option<&String>) -> Answer {
 
 /// Resolves the run and the step. The run defaults to the only local run waiting for an answer. A missing
 /// step stays empty and is resolved when the run is read.
-fn meant(run: Option<&str>, step: Option<&str>, context: &Context) -> Result<(String, String), Failure> {
+fn resolve(run: Option<&str>, step: Option<&str>, context: &Context) -> Result<(String, String), Failure> {
     let runs = Runs::of(&context.state_dir()?);
     let waits = |run: &String, step: &str| {
         runs.read(run).is_ok_and(|read| read.state.waiting().any(|(path, _)| step.is_empty() || path == step))
@@ -212,7 +212,7 @@ fn give(spec: &str, mut answer: Answer, context: &Context) -> CommandResult {
             } else {
                 format!("the run uses this answer once resumed: lifeboat runbook resume {run}")
             };
-            told(context, &run, &answer, is_active, &then)
+            report_answer(context, &run, &answer, is_active, &then)
         }
         Err(error @ RunbookError::NoRun { .. }) => by_repository(spec, answer, context, &error),
         Err(error) => Err(Failure::from(&error)),
@@ -264,10 +264,16 @@ fn by_repository(spec: &str, mut answer: Answer, context: &Context, missing: &Ru
         Err(error) => return Err(error),
     };
     archive.answer(&run, &answer)?;
-    told(context, &run, &answer, false, "the run fetches it from the repository")
+    report_answer(context, &run, &answer, false, "the run fetches it from the repository")
 }
 
-fn told(context: &Context, run: &str, answer: &Answer, is_active: bool, then: &str) -> CommandResult {
+fn report_answer(
+    context: &Context,
+    run: &str,
+    answer: &Answer,
+    is_active: bool,
+    then: &str,
+) -> CommandResult {
     if context.output.json {
         return context
             .output

@@ -16,7 +16,7 @@ use crate::text::escape;
 
 /// Options that `run` and `resume` share.
 #[derive(Clone, Debug, Default, clap::Args)]
-pub struct GoingArgs {
+pub struct ExecutionArgs {
     /// Do not wait for people: end with exit status 13 if only they can continue
     #[arg(long)]
     pub no_wait: bool,
@@ -80,8 +80,8 @@ pub fn archive(context: &Context, role: Role) -> Result<Option<Archive>, Failure
 }
 
 /// Opens the archive for a run. Failure is only a warning, because the archive is optional.
-pub fn archive_of_run(context: &Context, going: &GoingArgs) -> Option<Archive> {
-    if going.no_repository {
+pub fn archive_of_run(context: &Context, execution: &ExecutionArgs) -> Option<Archive> {
+    if execution.no_repository {
         return None;
     }
     match archive(context, Role::Maintainer) {

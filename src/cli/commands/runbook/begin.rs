@@ -10,7 +10,7 @@ use crate::base::monitor::Interrupt;
 use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::announce::{self, Announcer};
 use crate::cli::commands::runbook::archive::{
-    GoingArgs, archive_of_run, claim, passed_over_here, remember_repository,
+    ExecutionArgs, archive_of_run, claim, passed_over_here, remember_repository,
 };
 use crate::cli::commands::runbook::library::{DirArgs, dir};
 use crate::cli::commands::runbook::prepare::{dry_run, inputs};
@@ -21,7 +21,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying;
 use crate::cli::values::{Words, one_of};
 use crate::repo::evidence::EvidenceError;
-use crate::runbook::engine::{Context as RunContext, Reached, carry_out};
+use crate::runbook::engine::{Context as RunContext, Reached, execute};
 use crate::runbook::error::RunbookError;
 use crate::runbook::evidence::{Archive, JournalSync};
 use crate::runbook::record::{Header, Mode, RunEnd, SCHEMA};
@@ -55,7 +55,7 @@ pub struct RunArgs {
     #[arg(long, value_name = "TEXT", requires = "another")]
     pub reason: Option<String>,
     #[command(flatten)]
-    pub going: GoingArgs,
+    pub execution: ExecutionArgs,
     #[command(flatten)]
     pub place: DirArgs,
 }
@@ -93,7 +93,7 @@ pub fn run(args: &RunArgs, context: &Context) -> CommandResult {
         texts,
         inputs,
         mode: args.mode,
-        operator: operator(args.going.name.as_ref()),
+        operator: operator(args.execution.name.as_ref()),
         host: notifying::host(context),
         tool: format!("lifeboat {}", env!("CARGO_PKG_VERSION")),
     };
@@ -110,7 +110,7 @@ pub fn run(args: &RunArgs, context: &Context) -> CommandResult {
              --another --reason … starts another one"
         )));
     }
-    let archive = archive_of_run(context, &args.going);
+    let archive = archive_of_run(context, &args.execution);
     let passed_over = claim(context, archive.as_ref(), &header, args.another, args.reason.as_ref())?;
     let passed_over = passed_over.or_else(|| passed_over_here(&runs, open.as_ref()?, args.reason.as_ref()));
     let (mut journal, mut state) = runs.begin(header, now)?;
@@ -118,13 +118,13 @@ pub fn run(args: &RunArgs, context: &Context) -> CommandResult {
         Runs::note(&mut journal, &mut state, now, record)?;
     }
     drop(lock);
-    go(context, &args.going, &runs, archive, journal, state)
+    go(context, &args.execution, &runs, archive, journal, state)
 }
 
 /// Executes the run, and reports how far it got.
 pub fn go(
     context: &Context,
-    going: &GoingArgs,
+    execution: &ExecutionArgs,
     runs: &Runs,
     archive: Option<Archive>,
     journal: Journal,
@@ -139,7 +139,7 @@ pub fn go(
     announce::goes_on(context, &activity, &state);
     let mut announcer = Announcer::begin(context, &activity, &state)?;
     let view = View::begin(&context.output, &state);
-    let courier = archive
+    let journal_sync = archive
         .clone()
         .map(|archive| JournalSync::new(archive, &run, &runs.journal(&run), &runs.inbox(&run)));
     let run_context = RunContext {
@@ -148,15 +148,16 @@ pub fn go(
         clock: &SystemClock,
         interrupt,
         inbox: runs.inbox(&run),
-        is_patient: !going.no_wait,
+        is_patient: !execution.no_wait,
     };
     let over = AtomicBool::new(false);
     let result = thread::scope(|threads| {
         threads.spawn(|| attend(&services, &view, &over, &runs.inbox(&run), announcer.as_mut()));
         threads.spawn(|| view.tick(&over));
-        let copying = courier.map(|courier| threads.spawn(|| copy(courier, &view, interrupt, &over)));
-        let _listening = view.listens().then(|| listen(runs, &run, operator(going.name.as_ref())));
-        let result = carry_out(journal, state, &run_context);
+        let copying =
+            journal_sync.map(|journal_sync| threads.spawn(|| copy(journal_sync, &view, interrupt, &over)));
+        let _listening = view.listens().then(|| listen(runs, &run, operator(execution.name.as_ref())));
+        let result = execute(journal, state, &run_context);
         over.store(true, Ordering::Release);
         if let Some(copying) = copying {
             // The panic hook already reports a panic in that thread, and it must not stop the run.
@@ -200,10 +201,10 @@ fn attend(
         let is_over = over.load(Ordering::Acquire);
         let state = view.state();
         let told = announcer.as_mut().map_or(Ok(()), |announcer| announcer.look(&state));
-        let untold = told.err().map(|failure| failure.message().to_owned());
-        for trouble in untold.into_iter().chain(services.attend(inbox, &state)) {
-            if known.insert(trouble.clone()) {
-                view.note(&format!("not notified: {trouble}"));
+        let undelivered = told.err().map(|failure| failure.message().to_owned());
+        for problem in undelivered.into_iter().chain(services.attend(inbox, &state)) {
+            if known.insert(problem.clone()) {
+                view.note(&format!("not notified: {problem}"));
             }
         }
         if is_over {
@@ -214,22 +215,22 @@ fn attend(
 }
 
 /// Copies the journal to the repository and fetches answers from there until the run is over.
-fn copy(mut courier: JournalSync, view: &View, interrupt: &Interrupt, over: &AtomicBool) {
+fn copy(mut journal_sync: JournalSync, view: &View, interrupt: &Interrupt, over: &AtomicBool) {
     use crate::runbook::services::Watcher as _;
-    let mut is_troubled = false;
+    let mut has_problems = false;
     loop {
         let is_over = over.load(Ordering::Acquire);
-        let copied = courier.copy(SystemClock.now());
-        let collected = courier.collect().map(drop);
+        let copied = journal_sync.copy(SystemClock.now());
+        let collected = journal_sync.collect().map(drop);
         match copied.map(drop).map_err(RunbookError::Evidence).and(collected) {
-            Ok(()) => is_troubled = false,
+            Ok(()) => has_problems = false,
             Err(RunbookError::Evidence(EvidenceError::Taken { .. })) => {
                 view.note("another host has taken over this run, so it ends here");
                 interrupt.set();
                 return;
             }
-            Err(error) if !is_troubled => {
-                is_troubled = true;
+            Err(error) if !has_problems => {
+                has_problems = true;
                 let why = Failure::from(&error);
                 view.note(&format!("cannot update the repository: {}", why.message()));
             }

@@ -6,7 +6,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::archive::{
-    GoingArgs, archive, archive_of_run, claim, expect_same_repository,
+    ExecutionArgs, archive, archive_of_run, claim, expect_same_repository,
 };
 use crate::cli::commands::runbook::begin::{go, operator};
 use crate::cli::commands::runbook::library::{DirArgs, dir};
@@ -42,16 +42,16 @@ pub struct ResumeArgs {
     #[arg(long, value_name = "TEXT", requires = "take_over")]
     pub reason: Option<String>,
     #[command(flatten)]
-    pub going: GoingArgs,
+    pub execution: ExecutionArgs,
 }
 
 pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
     let runs = Runs::of(&context.state_dir()?);
-    let by = operator(args.going.name.as_ref());
+    let by = operator(args.execution.name.as_ref());
     let archive = if args.take_over {
         archive(context, Role::Maintainer)?
     } else {
-        archive_of_run(context, &args.going)
+        archive_of_run(context, &args.execution)
     };
     let run = match (args.take_over, &archive) {
         (true, Some(archive)) => take_over(args, &runs, archive, context)?,
@@ -98,7 +98,7 @@ pub fn resume(args: &ResumeArgs, context: &Context) -> CommandResult {
             leave(&runs.inbox(&run), &answer)?;
         }
     }
-    go(context, &args.going, &runs, archive, journal, state)
+    go(context, &args.execution, &runs, archive, journal, state)
 }
 
 /// The run given on the command line.

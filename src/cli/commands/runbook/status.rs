@@ -198,7 +198,7 @@ fn follow(run: &str, mut read: Read, runs: &Runs, context: &Context, view: &View
     let interrupt = context.interrupt()?;
     let is_here = runs.find(run).is_ok();
     let every = if is_here { WATCH_EVERY } else { WATCH_REPOSITORY_EVERY };
-    let (mut seen, mut is_troubled) = (0, false);
+    let (mut seen, mut has_problems) = (0, false);
     loop {
         for entry in &read.entries[seen.min(read.entries.len())..] {
             show_entry(run, entry, &read.state, context, view)?;
@@ -213,10 +213,10 @@ fn follow(run: &str, mut read: Read, runs: &Runs, context: &Context, view: &View
         }
         // A bad connection is reported, and watching continues.
         match find(run, runs, context) {
-            Ok((_, found)) => (read, is_troubled) = (found, false),
+            Ok((_, found)) => (read, has_problems) = (found, false),
             Err(failure) if is_here => return Err(failure),
-            Err(failure) if !is_troubled => {
-                is_troubled = true;
+            Err(failure) if !has_problems => {
+                has_problems = true;
                 view.note(&format!("cannot read the run at the moment: {}", failure.message()));
             }
             Err(_) => {}

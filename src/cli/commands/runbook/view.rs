@@ -117,15 +117,15 @@ impl View {
                 continue;
             }
             let since = elapsed(step.attempt_began, now);
-            let whom = step.asked.as_ref().map(|asked| {
+            let recipients = step.asked.as_ref().map(|asked| {
                 if asked.ask.who.is_empty() {
                     " for anybody".to_owned()
                 } else {
                     format!(" for {}", asked.ask.who.join(", "))
                 }
             });
-            let whom = whom.filter(|_| step.progress == Progress::Waiting).unwrap_or_default();
-            lines.push(format!("  {path} {}{whom}, {since}: {}", step.progress.as_str(), step.title));
+            let recipients = recipients.filter(|_| step.progress == Progress::Waiting).unwrap_or_default();
+            lines.push(format!("  {path} {}{recipients}, {since}: {}", step.progress.as_str(), step.title));
         }
         match self.listens() {
             true if state.waiting().next().is_some() => {

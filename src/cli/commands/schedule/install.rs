@@ -6,7 +6,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::schedule::{PlaceArgs, is_meant, last_valid, needs};
+use crate::cli::commands::schedule::{PlaceArgs, is_selected, last_valid, needs};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
@@ -372,13 +372,13 @@ pub fn remove(place: &Place, args: &PlaceArgs, context: &Context) -> CommandResu
     let places = || other.iter().chain([place]);
     places().try_for_each(|place| place.expect_ours(context))?;
     let own: Vec<_> = places().flat_map(Place::own).collect();
-    if let Some(name) = names.iter().find(|name| !own.iter().any(|(_, task)| is_meant(name, task))) {
+    if let Some(name) = names.iter().find(|name| !own.iter().any(|(_, task)| is_selected(name, task))) {
         return Err(Failure::usage(format!(
             "nothing called {name} is installed in {}",
             escape::path(&place.dir)
         )));
     }
-    let is_chosen = |task: &str| names.is_empty() || names.iter().any(|name| is_meant(name, task));
+    let is_chosen = |task: &str| names.is_empty() || names.iter().any(|name| is_selected(name, task));
     if own.is_empty() {
         context.output.note("nothing is installed");
         return Ok(Outcome::Done);

@@ -104,7 +104,7 @@ pub struct Answers {
     pub url: String,
     pub key: OwnKey,
     sources: Vec<PathBuf>,
-    told: Recipients,
+    recipients: Recipients,
     schedule: String,
 }
 
@@ -125,8 +125,8 @@ impl Answers {
         let url = person.ask(url.as_deref(), question, "", |typed| address(typed, context))?;
         let url = bucket::with_shell_options(url);
         let question = "Who is notified of failures: a mail address, the URL of a webhook, or nobody";
-        let mut told = person.ask(args.tell.as_deref(), question, "nobody", Recipients::parse)?;
-        if let Recipients::Mail { server, .. } = &mut told {
+        let mut recipients = person.ask(args.tell.as_deref(), question, "nobody", Recipients::parse)?;
+        if let Recipients::Mail { server, .. } = &mut recipients {
             let (given, question) = (args.mail_server.as_deref(), "The mail server, as HOST:PORT");
             *server = person.ask(given, question, "localhost:25", |typed| Ok(typed.to_owned()))?;
         }
@@ -147,7 +147,7 @@ impl Answers {
             (None, Some(file)) => OwnKey::Passphrase(absolute(file)),
             (None, None) => OwnKey::Identity(absolute(path.with_file_name("lifeboat.key"))),
         };
-        Ok(Self { path: path.to_owned(), url, key, sources, told, schedule })
+        Ok(Self { path: path.to_owned(), url, key, sources, recipients, schedule })
     }
 
     /// A source on the same file system as the repository, if there is one.
@@ -155,8 +155,8 @@ impl Answers {
         source_beside(&self.url, self.sources.iter())
     }
 
-    pub fn tells_somebody(&self) -> bool {
-        !matches!(self.told, Recipients::Nobody)
+    pub fn has_recipients(&self) -> bool {
+        !matches!(self.recipients, Recipients::Nobody)
     }
 
     pub fn is_scheduled(&self) -> bool {
@@ -165,7 +165,7 @@ impl Answers {
 
     /// The file with the webhook's URL, which is a secret and does not belong in the configuration.
     pub fn hook(&self) -> Option<(PathBuf, String)> {
-        match &self.told {
+        match &self.recipients {
             Recipients::Hook(url) => Some((self.path.with_file_name(HOOK_FILE), url.clone())),
             _ => None,
         }
@@ -191,7 +191,7 @@ impl Answers {
         if self.is_scheduled() {
             let _ = writeln!(text, "schedule = {}", quoted(&self.schedule));
         }
-        let channel = match &self.told {
+        let channel = match &self.recipients {
             Recipients::Nobody => String::new(),
             Recipients::Mail { address, server } => {
                 let is_here = ["localhost", "127."].iter().any(|here| server.starts_with(here));
@@ -222,7 +222,7 @@ impl Answers {
         let _ = write!(text, "\n[objectives]\n{rpo}check_every = \"7d\"\ndrill_every = \"90d\"\n");
         if !channel.is_empty() {
             // A contact and its channel cannot share a name.
-            let name = if matches!(self.told, Recipients::Mail { .. }) { "mail" } else { "operator" };
+            let name = if matches!(self.recipients, Recipients::Mail { .. }) { "mail" } else { "operator" };
             let _ = write!(text, "\n[[notify.rule]]\nto = [\"operator\"]\n\n[channel.{name}]\n{channel}");
         }
         text

@@ -20,10 +20,10 @@ pub(super) const KEYS: [&str; 5] = [
 pub fn call(
     words: Vec<OsString>,
     input: Input<'_>,
-    is_in_sight: bool,
+    inherits_output: bool,
     context: &Context,
 ) -> Result<Finished, Failure> {
-    let invocation = Invocation { is_in_sight, ..invocation(words, context)? };
+    let invocation = Invocation { inherits_output, ..invocation(words, context)? };
     Ok(invocation.run(input, Some(context.interrupt()?))?)
 }
 

@@ -91,7 +91,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     let text = context.global.config.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
     let has_operator = text.is_some_and(|text| text.starts_with(MARK))
         && (settings.channel.contains_key("operator") || settings.contact.contains_key("operator"));
-    if answers.map_or(has_operator && is_untested, Answers::tells_somebody) {
+    if answers.map_or(has_operator && is_untested, Answers::has_recipients) {
         add("send a test message".into(), Work::Message);
     }
     steps.extend(kit);
@@ -218,8 +218,8 @@ impl Step {
 fn init(words: Vec<OsString>, context: &Context) -> Result<(), Failure> {
     announce(&words, context);
     let finished = compare::done(call(words, Input::Nothing, false, context)?, "init")?;
-    let said = finished.text() + &finished.stderr_tail;
-    said.lines().filter(|line| !line.starts_with("Next: ")).for_each(|line| context.output.note(line));
+    let printed = finished.text() + &finished.stderr_tail;
+    printed.lines().filter(|line| !line.starts_with("Next: ")).for_each(|line| context.output.note(line));
     Ok(())
 }
 

@@ -11,7 +11,7 @@ use serde_json::json;
 
 use crate::base::error_kind::ErrorKind;
 use crate::cli::choosing::FilterArgs;
-use crate::cli::commands::system::{Format, tell, value};
+use crate::cli::commands::system::{Format, print_result, value};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::system_report::Section;
@@ -181,7 +181,7 @@ pub fn compare(args: &DiffArgs, context: &Context) -> CommandResult {
     if context.output.json {
         context.output.document(&json!(found))?;
     } else {
-        tell(&difference(&found), args.format, context)?;
+        print_result(&difference(&found), args.format, context)?;
     }
     Ok(if args.exit_code && !found.changes.is_empty() {
         Outcome::Told(ErrorKind::Objective)

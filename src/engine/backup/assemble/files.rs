@@ -195,7 +195,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         let key = StatKey::of(&read.stat);
         // `trusted` was set before the read. Clear it if the file has changed since, or could change
         // unnoticed.
-        node.slots[slot.1].trusted &= node.slots[slot.1].key == key && read.tells_changes();
+        node.slots[slot.1].trusted &= node.slots[slot.1].key == key && read.reveals_changes();
         node.slots[slot.1].key = key;
         if let Some(fault) = &read.fault {
             notes.fault(&join(&node.path, &name), fault);
@@ -210,7 +210,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             let done = self.files.links.insert(link, Linked::Read(Arc::clone(&read)));
             if let Some(Linked::Waiting(waiting)) = done {
                 for (other, stat) in waiting {
-                    if StatKey::of(&stat) != key || read.fault.is_some() || !read.tells_changes() {
+                    if StatKey::of(&stat) != key || read.fault.is_some() || !read.reveals_changes() {
                         self.distrust(other.slot);
                     }
                     let entry = self.maker.file(&other.name, &read);

@@ -17,7 +17,7 @@ use crate::repo::chain;
 use crate::repo::damage::KnownDamage;
 use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::{self, Snapshot, SnapshotError, snapshot_key};
-use crate::repo::visible::{Visibility, tell_revoked};
+use crate::repo::visible::{Visibility, describe_revoked};
 use crate::text::format;
 
 const DAMAGED_ADVICE: &str = "restore the object from another copy of the repository if there is one; \
@@ -110,7 +110,7 @@ fn remark_on(snapshots: &[Snapshot], visibility: &Visibility, findings: &mut Fin
         ));
     }
     let revoked = snapshots.iter().filter(|one| visibility.is_revoked(one));
-    if let Some(text) = tell_revoked(&revoked.map(|one| one.host.as_str()).collect::<Vec<_>>()) {
+    if let Some(text) = describe_revoked(&revoked.map(|one| one.host.as_str()).collect::<Vec<_>>()) {
         findings.remark(text);
     }
 }

@@ -6,11 +6,11 @@
 
 pub mod chains;
 pub mod error;
-mod mend;
 pub mod objects;
 pub mod packs;
 pub mod places;
 mod records;
+mod reindex;
 pub mod report;
 mod rows;
 pub mod segments;
@@ -153,13 +153,13 @@ fn check_once(
     if used.is_some() {
         thin::check_thin(context, &mut findings)?;
     }
-    let may_mend = options.read_data == ReadData::All && !context.is_past;
+    let may_reindex = options.read_data == ReadData::All && !context.is_past;
     let lacks_index = objects::check_strays(
         context,
         &listing,
         &published.described,
         used.as_ref(),
-        may_mend,
+        may_reindex,
         &mut findings,
     )?;
     if let Some(used) = &used {

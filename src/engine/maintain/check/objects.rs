@@ -9,8 +9,8 @@ use crate::index::rows::PackRow;
 use crate::index::segment::segment_name;
 use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
-use crate::maintain::check::mend::mend;
 use crate::maintain::check::places::Damage;
+use crate::maintain::check::reindex::reindex;
 use crate::maintain::check::report::{Findings, NO_LOSS};
 use crate::maintain::check::spares;
 use crate::pack::reader::{pack_key, pack_name};
@@ -185,13 +185,13 @@ pub fn check_packs(context: &Context<'_>, listing: &Listing, findings: &mut Find
 }
 
 /// Reports packs that no segment describes: as damage if they are in `used`, otherwise as a warning.
-/// Re-indexes the used packs if `may_mend`. Returns true if snapshots need any of the reported packs.
+/// Re-indexes the used packs if `may_reindex`. Returns true if snapshots need any of the reported packs.
 pub fn check_strays(
     context: &Context<'_>,
     listing: &Listing,
     described: &HashSet<PackName>,
     used: Option<&HashSet<PackName>>,
-    may_mend: bool,
+    may_reindex: bool,
     findings: &mut Findings,
 ) -> Result<bool, CheckError> {
     let mut strays: Vec<PackName> =
@@ -210,16 +210,16 @@ pub fn check_strays(
             "packs that snapshots need are",
         );
         let what = format!("{count} in no segment of the index");
-        let mended = if may_mend { mend(context, &needed)? } else { 0 };
-        let advice = if mended == needed.len() { "" } else { NEEDED_ADVICE };
+        let reindexed = if may_reindex { reindex(context, &needed)? } else { 0 };
+        let advice = if reindexed == needed.len() { "" } else { NEEDED_ADVICE };
         let id = findings.damage("pack-unindexed", "packs/", what, advice);
-        let text = match mended {
-            mended if may_mend && mended < needed.len() => {
-                format!("{} of them could not be verified; see `lifeboat repair`", needed.len() - mended)
+        let text = match reindexed {
+            reindexed if may_reindex && reindexed < needed.len() => {
+                format!("{} of them could not be verified; see `lifeboat repair`", needed.len() - reindexed)
             }
             0 => "nothing is lost, but restores must search the packs themselves, which takes longer"
                 .to_owned(),
-            mended => format!("{mended} of them were verified and are in the index again"),
+            reindexed => format!("{reindexed} of them were verified and are in the index again"),
         };
         findings.explain(id, format!("{text}: {}", names(&needed)));
         findings.concerns(id, needed.iter().map(pack_key));

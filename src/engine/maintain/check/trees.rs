@@ -52,7 +52,7 @@ struct Walk<'a, 'f> {
     used: HashSet<PackName>,
     last_used: Option<PackName>,
     /// Why a chunk could not be looked up.
-    trouble: Option<ReadError>,
+    failure: Option<ReadError>,
     snapshot: String,
 }
 
@@ -81,7 +81,7 @@ pub fn check_trees(
         by_pack: HashMap::new(),
         used: HashSet::new(),
         last_used: None,
-        trouble: None,
+        failure: None,
         snapshot: String::new(),
     };
     let files = snapshots.len() as u64;
@@ -92,7 +92,7 @@ pub fn check_trees(
         walk.snapshot(snapshot)?;
         context.monitor.event(Event::Advance { files: 1, bytes: 0 });
     }
-    walk.trouble.map_or(Ok(walk.used), |error| Err(CheckError::Read(error)))
+    walk.failure.map_or(Ok(walk.used), |error| Err(CheckError::Read(error)))
 }
 
 impl Walk<'_, '_> {
@@ -245,7 +245,7 @@ impl Walk<'_, '_> {
                 Ok(())
             },
         );
-        if let Some(error) = self.trouble.take() {
+        if let Some(error) = self.failure.take() {
             return Err(CheckError::Read(error));
         }
         match listed {
@@ -287,7 +287,7 @@ impl Walk<'_, '_> {
             }
             Err(ReadError::Missing { .. }) => None,
             Err(error) => {
-                self.trouble.get_or_insert(error);
+                self.failure.get_or_insert(error);
                 None
             }
         }

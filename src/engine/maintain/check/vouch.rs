@@ -13,7 +13,7 @@ use crate::base::role::Role;
 use crate::index::rows::PackRow;
 use crate::index::segment::SegmentRows;
 use crate::maintain::check::Context;
-use crate::maintain::check::mend::publish;
+use crate::maintain::check::reindex::publish;
 use crate::maintain::check::report::Findings;
 use crate::pack::directory::Directory;
 use crate::text::format;

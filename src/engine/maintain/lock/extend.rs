@@ -75,7 +75,7 @@ pub fn plan(
             // Credentials without the right to read locks may still be able to set them.
             Err(StoreError::Denied { .. }) => None,
             Err(error @ StoreError::NotFound { .. }) => {
-                plan.troubles.push(trouble(key, &error));
+                plan.troubles.push(failure(key, &error));
                 continue;
             }
             Err(error) => return Err(LockError::Store(error)),
@@ -115,13 +115,13 @@ pub fn execute(
                 done.renewed += 1;
                 ledger.note(renewal.key.as_str(), Some(renewal.after));
             }
-            Err(error) => done.troubles.push(trouble(&renewal.key, &error)),
+            Err(error) => done.troubles.push(failure(&renewal.key, &error)),
         }
     }
     Ok(done)
 }
 
 /// An error about an object, with all its causes.
-pub fn trouble(key: &Key, error: &StoreError) -> ObjectFailure {
+pub fn failure(key: &Key, error: &StoreError) -> ObjectFailure {
     ObjectFailure { key: key.to_string(), why: chain(error) }
 }

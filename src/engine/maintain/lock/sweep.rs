@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
-use crate::maintain::lock::extend::{ObjectFailure, trouble};
+use crate::maintain::lock::extend::{ObjectFailure, failure};
 use crate::maintain::lock::versions::{is_deleted_record, is_ours, is_overwritten};
 use crate::maintain::lock::{Context, LockError, Place, for_all};
 use crate::store::error::StoreError;
@@ -123,7 +123,7 @@ pub fn execute(place: &Place, plan: &SweepPlan, context: &Context<'_>) -> Result
         let all = match place.client.finish(vault.versions(hidden.key.as_str())) {
             Ok(all) => all,
             Err(error) => {
-                swept.troubles.push(trouble(&hidden.key, &error));
+                swept.troubles.push(failure(&hidden.key, &error));
                 return swept;
             }
         };
@@ -139,7 +139,7 @@ pub fn execute(place: &Place, plan: &SweepPlan, context: &Context<'_>) -> Result
         total.bytes = total.bytes.saturating_add(swept.bytes);
         total.markers += swept.markers;
         total.locked += swept.locked;
-        troubles.extend(swept.troubles.into_iter().map(|trouble| (trouble.key.clone(), trouble)));
+        troubles.extend(swept.troubles.into_iter().map(|failure| (failure.key.clone(), failure)));
     }
     total.troubles = troubles.into_values().collect();
     Ok(total)
@@ -164,7 +164,7 @@ fn delete_one(place: &Place, vault: &dyn Vault, hidden: &Hidden, swept: &mut Swe
                 swept.bytes = swept.bytes.saturating_add(*bytes);
             }
             Err(StoreError::Locked { .. }) => swept.locked += 1,
-            Err(error) => swept.troubles.push(trouble(&hidden.key, &error)),
+            Err(error) => swept.troubles.push(failure(&hidden.key, &error)),
         }
     }
     // A marker is only deleted if no version below it would reappear.
@@ -174,7 +174,7 @@ fn delete_one(place: &Place, vault: &dyn Vault, hidden: &Hidden, swept: &mut Swe
     for id in &hidden.markers {
         match place.client.finish(vault.delete_version(&hidden.key, id)) {
             Ok(()) => swept.markers += 1,
-            Err(error) => swept.troubles.push(trouble(&hidden.key, &error)),
+            Err(error) => swept.troubles.push(failure(&hidden.key, &error)),
         }
     }
 }

@@ -243,7 +243,7 @@ fn a_tree_or_a_record_that_cannot_be_read_costs_nothing_else_its_lock() {
     for key in [ChunkKind::Data, ChunkKind::Meta].iter().flat_map(|kind| fixture.packs_of(*kind)) {
         assert!(kept.contains(&key), "{key} loses its lock");
     }
-    let told: Vec<&str> = troubles.iter().map(|trouble| trouble.key.as_str()).collect();
+    let told: Vec<&str> = troubles.iter().map(|failure| failure.key.as_str()).collect();
     assert_eq!(told, [garbage.to_string(), format!("snapshots/one/{}", one.id)]);
 }
 
@@ -299,8 +299,8 @@ fn that_all_snapshots_have_vanished_is_told_and_that_there_never_was_one_is_not(
     put(&place, snapshot);
     fake.pass(10);
     place.client.delete(&key(snapshot)).unwrap();
-    let trouble = versions::vanished(&place).unwrap().unwrap();
-    assert!(trouble.why.contains("1 were deleted"), "{trouble:?}");
+    let failure = versions::vanished(&place).unwrap().unwrap();
+    assert!(failure.why.contains("1 were deleted"), "{failure:?}");
 }
 
 #[test]

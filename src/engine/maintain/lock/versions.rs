@@ -87,7 +87,7 @@ impl HiddenObjects {
     /// Problems for the report of a renewal: overwritten objects among `keys`, whose lock would only protect
     /// the present contents, and all deleted records, which a renewal cannot reach.
     pub fn troubles(&self, keys: &[Key]) -> Vec<ObjectFailure> {
-        let trouble = |key: &str, what: &str| {
+        let failure = |key: &str, what: &str| {
             let why = format!(
                 "it was {what}, and the original version's lock is not renewed: bring it back with \
                  `lifeboat recover`"
@@ -95,8 +95,8 @@ impl HiddenObjects {
             ObjectFailure { key: key.to_owned(), why }
         };
         let is_overwritten = |key: &&Key| self.overwritten.contains(key.as_str());
-        let overwritten = keys.iter().filter(is_overwritten).map(|key| trouble(key.as_str(), "overwritten"));
-        overwritten.chain(self.deleted.iter().map(|key| trouble(key, "deleted"))).collect()
+        let overwritten = keys.iter().filter(is_overwritten).map(|key| failure(key.as_str(), "overwritten"));
+        overwritten.chain(self.deleted.iter().map(|key| failure(key, "deleted"))).collect()
     }
 }
 

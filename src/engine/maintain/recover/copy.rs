@@ -2,7 +2,7 @@
 
 use crate::base::monitor::Event;
 use crate::maintain::budget::Budget;
-use crate::maintain::lock::extend::{ObjectFailure, trouble};
+use crate::maintain::lock::extend::{ObjectFailure, failure};
 use crate::maintain::lock::{Context, LockError, for_all};
 use crate::maintain::recover::{BUDGET_BYTES, check_size, is_wanted};
 use crate::store::ObjectMeta;
@@ -42,7 +42,7 @@ pub fn copy(past: &Client, target: &Client, context: &Context<'_>) -> Result<Cop
                     copied.bytes = copied.bytes.saturating_add(meta.size);
                 }
                 Ok(false) => copied.present += 1,
-                Err(error) => copied.troubles.push(trouble(&meta.key, &error)),
+                Err(error) => copied.troubles.push(failure(&meta.key, &error)),
             }
         }
     }

@@ -21,7 +21,7 @@ use crate::base::limits;
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::maintain::budget::Budget;
-use crate::maintain::lock::extend::{ObjectFailure, trouble};
+use crate::maintain::lock::extend::{ObjectFailure, failure};
 use crate::maintain::lock::versions::is_ours;
 use crate::maintain::lock::{Context, LockError, Place, for_all};
 use crate::repo::layout::CONFIG_KEY;
@@ -116,13 +116,13 @@ pub struct Recovered {
 const ONE_WAVE: Duration = Duration::from_secs(3600);
 
 /// True if objects of this name are temporary, and not worth recovering.
-fn is_passing(key: &Key) -> bool {
+fn is_temporary(key: &Key) -> bool {
     matches!(key.as_str().split_once('/'), Some(("sessions" | "probe", _)))
 }
 
 /// True if objects of this name belong to a repository and are worth recovering.
 fn is_wanted(key: &Key) -> bool {
-    is_ours(key) && !is_passing(key)
+    is_ours(key) && !is_temporary(key)
 }
 
 /// The name of the slot whose removal would delete the object `key`.
@@ -243,7 +243,7 @@ pub fn execute(
                     done.rewritten += 1;
                     done.rewritten_bytes += bytes;
                 }
-                Err(error) => done.troubles.push(trouble(&one.key, &error)),
+                Err(error) => done.troubles.push(failure(&one.key, &error)),
             }
         }
     }

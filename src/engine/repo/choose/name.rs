@@ -148,8 +148,11 @@ fn plain(wanted: &str) -> &str {
 
 /// True if `snapshot` holds a complete database dump called `name`; an empty name matches any dump.
 fn holds_dump(snapshot: &Snapshot, name: &str) -> bool {
-    let is_meant = |one: &Attachment| name.is_empty() || one.name == name;
-    snapshot.attachments.iter().any(|one| one.kind == KIND_DATABASE && one.fault.is_none() && is_meant(one))
+    let is_selected = |one: &Attachment| name.is_empty() || one.name == name;
+    snapshot
+        .attachments
+        .iter()
+        .any(|one| one.kind == KIND_DATABASE && one.fault.is_none() && is_selected(one))
 }
 
 impl fmt::Display for Filter {

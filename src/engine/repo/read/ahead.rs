@@ -139,8 +139,8 @@ impl IndexedRepository {
             return self.fetch(&pack.name, range);
         }
         let first = if self.ahead.wants_all.load(Ordering::Relaxed) { WHOLE_BYTES } else { FIRST_BYTES };
-        let wish = have.saturating_mul(GROWTH).max(first);
-        let end = range.end.max(wish.min(pack.sealed_len));
+        let wanted = have.saturating_mul(GROWTH).max(first);
+        let end = range.end.max(wanted.min(pack.sealed_len));
         let more = self.fetch(&pack.name, have..end)?;
         let mut longer = BytesMut::with_capacity(beginning.len() + more.len());
         longer.extend_from_slice(&beginning);

@@ -54,31 +54,31 @@ pub fn open_any(
     client: &Client,
     config: &Config,
     identities: &IdentitySet,
-    wish: &SlotPreference<'_>,
+    preference: &SlotPreference<'_>,
 ) -> Result<Keyring, SlotError> {
     let location = client.location();
     if identities.is_empty() {
         return Err(SlotError::NoIdentity { location });
     }
     let mut search = Search { client, config, identities, read: BTreeMap::new(), best: None, failure: None };
-    if let Some(slot) = wish.slot {
+    if let Some(slot) = preference.slot {
         // The hint may be out of date; the search below then tries all others.
         for effort in Effort::ALL {
-            if search.try_slot(slot, effort) && search.is_satisfied(wish.role) {
+            if search.try_slot(slot, effort) && search.is_satisfied(preference.role) {
                 break;
             }
         }
     }
-    if !search.is_satisfied(wish.role) {
-        search.try_all(wish)?;
+    if !search.is_satisfied(preference.role) {
+        search.try_all(preference)?;
     }
     for _ in 0..REFETCHES_MAX {
-        if search.is_satisfied(wish.role) || !search.try_what_reads_differently(wish.role)? {
+        if search.is_satisfied(preference.role) || !search.try_what_reads_differently(preference.role)? {
             break;
         }
     }
     if search.best.is_none() {
-        search.try_spares(wish.role)?;
+        search.try_spares(preference.role)?;
     }
     if let Some(keyring) = search.best {
         return Ok(keyring);
@@ -113,23 +113,23 @@ impl Search<'_> {
         self.best.as_ref().is_some_and(|keyring| keyring.role() >= role)
     }
 
-    fn try_all(&mut self, wish: &SlotPreference<'_>) -> Result<(), SlotError> {
+    fn try_all(&mut self, preference: &SlotPreference<'_>) -> Result<(), SlotError> {
         let mut slots = list_slots(self.client)?;
         // Skip the hinted slot: it was already tried, and each wrong passphrase costs a second.
-        slots.retain(|slot| wish.slot != Some(slot.name.as_str()));
+        slots.retain(|slot| preference.slot != Some(slot.name.as_str()));
         let host = host_for_key(&process::host_name());
         // Try slots with a sufficient role first (lowest role first), then unparsable names, then the rest.
         // Within a role, this host's slots come first; the stable sort keeps ties in name order.
         slots.sort_by_key(|slot| {
             let parts = slot.parts.as_ref();
             let role = parts.map(|parts| parts.role);
-            (role < Some(wish.role), role, parts.is_none_or(|parts| parts.label != host))
+            (role < Some(preference.role), role, parts.is_none_or(|parts| parts.label != host))
         });
         slots.truncate(limits::SLOTS_MAX);
         let names: Vec<String> = slots.into_iter().map(|slot| slot.name).collect();
         for effort in Effort::ALL {
             for name in self.in_order(effort, &names) {
-                if self.try_slot(&name, effort) && self.is_satisfied(wish.role) {
+                if self.try_slot(&name, effort) && self.is_satisfied(preference.role) {
                     return Ok(());
                 }
             }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::{hex, limits};
 use crate::filter::Rules;
-use crate::repo::tree::{TreeError, parse_bytes, spell_bytes};
+use crate::repo::tree::{TreeError, encode_bytes, parse_bytes};
 
 /// Entries of a directory that are not in its tree: excluded, on another file system, or unreadable.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -60,7 +60,7 @@ impl LeftOut {
             names.truncate(limits::LEFT_OUT_NAMES_MAX);
         }
         self.taken_out.sort_unstable();
-        let spell = |names: &[Vec<u8>]| names.iter().map(|name| spell_bytes(name)).collect();
+        let spell = |names: &[Vec<u8>]| names.iter().map(|name| encode_bytes(name)).collect();
         let line = LeftOutLine {
             left_out: spell(&self.names),
             unread: spell(&self.unread),

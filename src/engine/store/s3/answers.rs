@@ -20,9 +20,9 @@ pub struct Bounds;
 
 /// Whether a successful response contains an object.
 #[derive(Debug)]
-struct BringsObject(bool);
+struct HasObject(bool);
 
-impl Storable for BringsObject {
+impl Storable for HasObject {
     type Storer = StoreReplace<Self>;
 }
 
@@ -39,7 +39,7 @@ impl Intercept for Bounds {
     ) -> Result<(), BoxError> {
         // The SDK marks requests for objects like this.
         let brings = context.request().uri().contains("x-id=GetObject");
-        config.interceptor_state().store_put(BringsObject(brings));
+        config.interceptor_state().store_put(HasObject(brings));
         Ok(())
     }
 
@@ -49,7 +49,7 @@ impl Intercept for Bounds {
         _: &RuntimeComponents,
         config: &mut ConfigBag,
     ) -> Result<(), BoxError> {
-        let brings = config.load::<BringsObject>().is_some_and(|brings| brings.0);
+        let brings = config.load::<HasObject>().is_some_and(|brings| brings.0);
         let response = context.response_mut();
         if !(brings && response.status().is_success()) {
             let rest = std::mem::replace(response.body_mut(), SdkBody::taken());

@@ -91,8 +91,8 @@ impl S3Store {
         // The tier is set, so no required field is missing.
         let parameters = GlacierJobParameters::builder().tier(tier).build().ok();
         let days = class.has_days().then_some(i32::try_from(how.days).unwrap_or(i32::MAX));
-        let wish = RestoreRequest::builder().set_days(days).set_glacier_job_parameters(parameters).build();
-        let request = request!(self, restore_object, key).restore_request(wish);
+        let wanted = RestoreRequest::builder().set_days(days).set_glacier_job_parameters(parameters).build();
+        let request = request!(self, restore_object, key).restore_request(wanted);
         let error = match self.answer(asked, request.send()).await {
             Ok(_) => return Ok(()),
             Err(error) => error,

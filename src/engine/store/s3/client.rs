@@ -61,7 +61,7 @@ pub async fn connect(
 }
 
 /// The bucket's access key and region in credentials-file format; `None` without a long-term key.
-pub async fn lasting_key(options: &S3Options, location: &str) -> Result<Option<SecretText>, StoreError> {
+pub async fn long_term_key(options: &S3Options, location: &str) -> Result<Option<SecretText>, StoreError> {
     let shared = environment(options, location, None).await?;
     let Some(provider) = shared.credentials_provider() else { return Ok(None) };
     let found = provider.provide_credentials().await.ok();

@@ -114,8 +114,8 @@ impl S3Store {
 
     /// The bucket's access key in credentials-file format; `None` for temporary credentials, such as a
     /// role's.
-    pub fn lasting_key(&self) -> StoreFuture<'_, Option<SecretText>> {
-        Box::pin(client::lasting_key(&self.options, &self.location))
+    pub fn long_term_key(&self) -> StoreFuture<'_, Option<SecretText>> {
+        Box::pin(client::long_term_key(&self.options, &self.location))
     }
 
     fn asked<'a>(&'a self, key: &'a str, action: &'static str) -> Asked<'a> {

@@ -139,8 +139,9 @@ fn partition(facts: &Facts, block: &Block) -> Partition {
 }
 
 fn volume<'a>(facts: &'a Facts, block: &Block) -> Option<&'a LogicalVolume> {
-    let is_meant = |one: &&lvm::Listed| lvm::mapper_name(&one.volume.group, &one.volume.name) == block.name;
-    facts.volumes.iter().find(is_meant).map(|one| &one.volume)
+    let is_selected =
+        |one: &&lvm::Listed| lvm::mapper_name(&one.volume.group, &one.volume.name) == block.name;
+    facts.volumes.iter().find(is_selected).map(|one| &one.volume)
 }
 
 fn physical_keys(facts: &Facts, keys: &Keys, group: &str) -> Vec<String> {
@@ -271,7 +272,7 @@ fn named(devices: &[Device], source: &str) -> Option<String> {
         .into_iter()
         .find_map(|(directory, tag)| Some((tag, by_path(directory)?)))?,
     };
-    let is_meant = |device: &&Device| {
+    let is_selected = |device: &&Device| {
         let (uuid, label) = match &device.content {
             Some(Content::FileSystem(system)) => (system.uuid.as_deref(), system.label.as_deref()),
             Some(Content::Swap(area)) => (area.uuid.as_deref(), area.label.as_deref()),
@@ -292,7 +293,11 @@ fn named(devices: &[Device], source: &str) -> Option<String> {
         }
     };
     // An LVM snapshot has the same UUID and label as its origin.
-    devices.iter().filter(is_meant).min_by_key(|device| device.is_snapshot()).map(|device| device.key.clone())
+    devices
+        .iter()
+        .filter(is_selected)
+        .min_by_key(|device| device.is_snapshot())
+        .map(|device| device.key.clone())
 }
 
 #[cfg(test)]

@@ -61,13 +61,13 @@ impl Facts {
 
     /// Finds a device by any of its paths under `/dev`.
     pub fn block_of(&self, node: &str) -> Option<&Block> {
-        let is_meant = |block: &&Block| {
+        let is_selected = |block: &&Block| {
             node == block.path
                 || node.strip_prefix("/dev/").is_some_and(|name| name == block.kname)
                 || node.strip_prefix("/dev/mapper/").is_some_and(|name| name == block.name)
                 || node.strip_prefix("/dev/md/").is_some_and(|name| name == block.name)
         };
-        self.blocks.iter().find(is_meant)
+        self.blocks.iter().find(is_selected)
     }
 
     /// The type of the file system that is mounted from a device.

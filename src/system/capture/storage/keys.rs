@@ -60,8 +60,10 @@ fn key(facts: &Facts, block: &Block, parent: Option<&str>) -> String {
             let known = facts.raids.get(kname).map(|(raid, _)| raid.uuid.clone());
             // Members also contain the array's UUID.
             let member = || facts.blocks.iter().find(|one| block.parents.contains(&one.kname));
-            let told = || member().and_then(|one| md::uuid(&facts.column(one, "uuid")?));
-            known.or_else(told).map_or_else(|| format!("md:name-{}", block.name), |uuid| format!("md:{uuid}"))
+            let reported = || member().and_then(|one| md::uuid(&facts.column(one, "uuid")?));
+            known
+                .or_else(reported)
+                .map_or_else(|| format!("md:name-{}", block.name), |uuid| format!("md:{uuid}"))
         }
         kind => format!("{kind}:{}", block.name),
     }
@@ -82,11 +84,11 @@ fn disk(facts: &Facts, block: &Block) -> String {
 /// A partition's number: from its table, from lsblk, or from the end of its name.
 pub fn number(facts: &Facts, block: &Block) -> u32 {
     let dumped = facts.tables.values().flat_map(|(_, dumped)| dumped).find(|one| one.node == block.path);
-    let told = dumped.map(|one| one.partition.number);
-    let told = told.or_else(|| block.number("partn").and_then(|number| number.try_into().ok()));
+    let reported = dumped.map(|one| one.partition.number);
+    let reported = reported.or_else(|| block.number("partn").and_then(|number| number.try_into().ok()));
     let named = || {
         let rest = block.kname.strip_prefix(block.parents.first()?.as_str())?;
         rest.trim_start_matches('p').parse().ok()
     };
-    told.or_else(named).unwrap_or(0)
+    reported.or_else(named).unwrap_or(0)
 }

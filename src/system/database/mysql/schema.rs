@@ -41,7 +41,7 @@ impl Source {
             let there = there.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(", ");
             return Err(ContributeError(format!("there is no database {missing:?}; there are {there}")));
         }
-        there.retain(|schema| self.spec.is_meant(&schema.name));
+        there.retain(|schema| self.spec.is_selected(&schema.name));
         let views = self.rows(
             client,
             "SELECT table_schema, table_name FROM information_schema.tables WHERE table_type = 'VIEW' \

@@ -37,7 +37,7 @@ pub(super) struct Rescans {
     /// Entries that vanished and have not been found since, by inode number.
     missed: BTreeMap<u64, Vec<u8>>,
     /// The directories from which an entry has vanished since the last scan.
-    stirred: BTreeSet<Vec<u8>>,
+    shrunk: BTreeSet<Vec<u8>>,
     /// Directories reopened in this rescan, by path.
     reopened: BTreeMap<Vec<u8>, u64>,
     /// The inode numbers of directories that have moved since they were listed.
@@ -91,7 +91,7 @@ impl Rescans {
     /// Notes that `name` has vanished from the directory `path`.
     pub(super) fn miss(&mut self, path: &[u8], name: &[u8], ino: u64) {
         self.missed.insert(ino, join(path, name));
-        self.stirred.insert(path.to_vec());
+        self.shrunk.insert(path.to_vec());
     }
 
     /// Notes that the file `ino` was found, under whatever name.
@@ -119,10 +119,10 @@ impl<'c> Assembler<'_, '_, 'c> {
         renamed.for_each(|dir| self.context.notes.renamed(&dir.place.path()));
         drop(steady);
         for look in 1..=LOOKS_MAX {
-            let stirred = std::mem::take(&mut self.looks.stirred);
+            let shrunk = std::mem::take(&mut self.looks.shrunk);
             if look > 1 {
                 changed.append(&mut self.looks.visited);
-                changed.retain(|dir| stirred.contains(&dir.place.path()));
+                changed.retain(|dir| shrunk.contains(&dir.place.path()));
             }
             let mut frames = Vec::new();
             for dir in &changed {
@@ -132,16 +132,16 @@ impl<'c> Assembler<'_, '_, 'c> {
                 let path = dir.place.path();
                 // A file renamed while a large directory is being listed may appear under neither name.
                 if Stat::of_path(&path).is_ok_and(|now| now.ctime != scanned.stat.ctime) {
-                    self.looks.stirred.insert(path.clone());
+                    self.looks.shrunk.insert(path.clone());
                 }
-                let was_stirred = stirred.contains(&path);
-                frames.extend(self.compare(scanned, path, was_stirred, look == LOOKS_MAX));
+                let has_shrunk = shrunk.contains(&path);
+                frames.extend(self.compare(scanned, path, has_shrunk, look == LOOKS_MAX));
             }
             for number in std::mem::take(&mut self.looks.reopened).into_values() {
                 self.close(number)?;
             }
             self.go_through(frames)?;
-            if self.looks.stirred.is_empty() {
+            if self.looks.shrunk.is_empty() {
                 break;
             }
         }
@@ -156,12 +156,12 @@ impl<'c> Assembler<'_, '_, 'c> {
         &mut self,
         mut scanned: Scanned,
         path: Vec<u8>,
-        was_stirred: bool,
+        has_shrunk: bool,
         is_last: bool,
     ) -> Option<Frame<'c>> {
         let stored = self.catalogue.read(&path);
         let Some((record, left_out)) = stored.as_deref().and_then(decode) else {
-            if was_stirred {
+            if has_shrunk {
                 let what = "it changed while it was read, and cannot be compared without the catalogue";
                 self.context.notes.fault(&path, what);
             }

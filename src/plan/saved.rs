@@ -13,9 +13,9 @@ const PREFIX_MIN: usize = 4;
 
 /// Stores a plan and prunes old plans with the same name. Returns the ids of the pruned plans.
 pub fn put(state_dir: &Path, plan: &Plan) -> Result<Vec<String>, PlanError> {
-    let shelf = directory(state_dir);
-    create_private_dir(&shelf).map_err(PlanError::Write)?;
-    let path = shelf.join(format!("{}.json", plan.id));
+    let plans_dir = directory(state_dir);
+    create_private_dir(&plans_dir).map_err(PlanError::Write)?;
+    let path = plans_dir.join(format!("{}.json", plan.id));
     plan.write(&path)?;
     keep::prune_plans(state_dir, &plan.content.name)
 }

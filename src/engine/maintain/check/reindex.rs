@@ -20,7 +20,7 @@ use crate::sys::process;
 
 /// Verifies and re-indexes `packs`, skipping damaged and cold ones. Returns the number re-indexed, or 0 if
 /// publishing fails, as it does in a read-only repository.
-pub fn mend(context: &Context<'_>, packs: &[PackName]) -> Result<usize, CheckError> {
+pub fn reindex(context: &Context<'_>, packs: &[PackName]) -> Result<usize, CheckError> {
     let known: HashMap<PackName, PackRow> =
         context.repository.index().packs().into_iter().map(|pack| (pack.name, pack)).collect();
     let mut rows = SegmentRows::default();

@@ -23,7 +23,7 @@ use crate::cli::notifying;
 use crate::cli::settings::database::DatabaseSettings;
 use crate::crypto::derive::random_bytes;
 use crate::drill::error::DrillError;
-use crate::drill::prepare::{self, database_of, is_meant};
+use crate::drill::prepare::{self, database_of, is_selected};
 use crate::drill::record::{Drill, Rehearsal};
 use crate::drill::rescue::jobs::{Job, jobs, keep_apart};
 use crate::drill::rescue::{self, Host, used};
@@ -32,7 +32,7 @@ use crate::plan::apply::commands::PLAN_VARIABLE;
 use crate::plan::apply::cut_off;
 use crate::plan::artefact::{Plan, Work};
 use crate::plan::files::reading;
-use crate::plan::shelf;
+use crate::plan::saved;
 use crate::repo::choose::host_of;
 use crate::repo::layout::host_for_key;
 use crate::repo::read::IndexedRepository;
@@ -90,7 +90,13 @@ pub fn begin(asked: &Asked) -> Rescue {
         began,
         names: asked.names.clone(),
         target: asked.target.clone(),
-        until: asked.shelf.newest_of_each(began).iter().map(|newest| newest.time).max().unwrap_or(began),
+        until: asked
+            .snapshot_list
+            .newest_of_each(began)
+            .iter()
+            .map(|newest| newest.time)
+            .max()
+            .unwrap_or(began),
         plans: Vec::new(),
         loading: BTreeSet::new(),
     }
@@ -131,8 +137,8 @@ pub fn prepare(
     let damaged = damaged::leave(asked, context, indexed)?;
     // Machines that share a host name are restored separately, because their paths may collide.
     let mut by_host: BTreeMap<String, Vec<Job<'_>>> = BTreeMap::new();
-    for job in jobs(&asked.shelf, &reading(indexed, context.interrupt()?), SystemClock.now()) {
-        if asked.names.is_empty() || asked.names.iter().any(|name| is_meant(name, job.newest)) {
+    for job in jobs(&asked.snapshot_list, &reading(indexed, context.interrupt()?), SystemClock.now()) {
+        if asked.names.is_empty() || asked.names.iter().any(|name| is_selected(name, job.newest)) {
             by_host.entry(host_of(job.newest)).or_default().push(job);
         }
     }
@@ -167,9 +173,9 @@ pub fn prepare(
         plans.iter().try_for_each(|plan| expect_servers(plan, asked, context, indexed))?;
     }
     expect_room(&plans)?;
-    room::tell(&plans, &asked.shelf, context)?;
+    room::report_space(&plans, &asked.snapshot_list, context)?;
     let state_dir = context.state_dir()?;
-    plans.iter().try_for_each(|plan| shelf::put(&state_dir, plan).map(drop))?;
+    plans.iter().try_for_each(|plan| saved::put(&state_dir, plan).map(drop))?;
     rescue.plans = plans.iter().map(|plan| plan.id.clone()).collect();
     Ok(hosts)
 }
@@ -185,11 +191,11 @@ fn expect_servers(
     let reading = reading(indexed, context.interrupt()?);
     let secrets = Secrets::of(&DatabaseSettings::default())?;
     for step in plan.content.steps.iter().filter(|step| step.id.ends_with(":begin")) {
-        let snapshot = asked.shelf.snapshots.iter().find(|one| one.id == step.snapshot);
+        let snapshot = asked.snapshot_list.snapshots.iter().find(|one| one.id == step.snapshot);
         let (Work::Action(action), Some(snapshot)) = (&step.work, snapshot) else { continue };
         let dump = snapshot.attachments.iter().find(|dump| Some(dump.name.as_str()) == database_of(step));
         let engine = dump.and_then(|dump| dump.engine.as_deref()).unwrap_or_default();
-        let looked = load::carry_out(&reading, snapshot, action, &secrets);
+        let looked = load::execute(&reading, snapshot, action, &secrets);
         if let Some(hint) = looked.err().and_then(|failure| how_to_start(engine, failure.message())) {
             let name = database_of(step).unwrap_or_default();
             context.output.warn(&format!("no server runs for the database {}: {hint}", escape::text(name)));
@@ -211,7 +217,7 @@ fn expect_room(plans: &[&Plan]) -> Result<(), Failure> {
 }
 
 /// Runs the plans of `hosts` and returns the record, on which the caller must call `conclude`.
-pub fn carry_out(
+pub fn execute(
     rescue: &mut Rescue,
     (mut hosts, is_new): (Vec<Host>, bool),
     confirmed: &[String],
@@ -228,7 +234,7 @@ pub fn carry_out(
                 rescue.loading.extend(loading);
                 rescue.save(&state_dir)
             };
-            Ok(rescue::carry_out(carrying, host, confirmed, &mut begins)?)
+            Ok(rescue::execute(carrying, host, confirmed, &mut begins)?)
         });
         if matches!(&carried, Ok(false)) || matches!(&carried, Err(one) if one.kind() == ErrorKind::Waiting) {
             used::write(&marks, &state_dir)?;
