@@ -156,7 +156,7 @@ fn renew(
 }
 
 /// Plans and executes a renewal in one call.
-pub fn renew_keys(
+fn renew_keys(
     place: &Place,
     policy: &LockPolicy,
     keys: &[Key],

@@ -136,7 +136,7 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    pub fn of_files(choice: &RepositoryChoice) -> Result<Self, Failure> {
+    fn of_files(choice: &RepositoryChoice) -> Result<Self, Failure> {
         let mut credentials = Self::default();
         for path in &choice.identity_files {
             let contents = Zeroizing::new(read_bounded(path, IDENTITY_MAX_BYTES).map_err(|error| {

@@ -22,7 +22,7 @@ use crate::repo::open::Repository;
 use crate::repo::snapshot::snapshot_key;
 use crate::store::key::Key;
 
-pub const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";
+const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";
 const PREDICATE_TYPE: &str = "https://in-toto.io/attestation/test-result/v0.1";
 /// The evidence category under which the repository stores drills.
 const KIND: &str = "drills";

@@ -3,7 +3,6 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::{ErrorKind, chain};
-use crate::base::hex;
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::base::time::Clock;
 use crate::drill::error::DrillError;
@@ -178,7 +177,7 @@ pub fn of_plan(
     file.component.values_mut().for_each(|component| component.sample = context.sample);
     let name = file.name.clone();
     let plan = built(context, file, source, number)?;
-    let mut rehearsal = Rehearsal { name, plan: hash(source), ..Rehearsal::default() };
+    let mut rehearsal = Rehearsal { name, plan: build::hash(source), ..Rehearsal::default() };
     let repository = context.indexed.repository();
     for pinned in &plan.content.snapshots {
         rehearsal.snapshots.push(Tested { id: pinned.id, host: pinned.host.clone(), time: pinned.time });
@@ -216,10 +215,6 @@ pub fn of_nothing(snapshot: &Snapshot) -> Rehearsal {
     Rehearsal { name, job: snapshot.job.clone(), plan, snapshots: vec![tested], ..Rehearsal::default() }
 }
 
-fn hash(text: &str) -> String {
-    hex::encode(blake3::hash(text.as_bytes()).as_bytes())
-}
-
 /// Components that restore all of `snapshot`: its files, then each database. Their names end with `suffix`.
 pub fn components(snapshot: &Snapshot, suffix: &str) -> String {
     // A JSON string is a valid TOML string.
@@ -255,7 +250,7 @@ pub fn components(snapshot: &Snapshot, suffix: &str) -> String {
 pub fn plan_text(snapshot: &Snapshot) -> (Option<String>, String) {
     let components = components(snapshot, "");
     let versions = snapshot.attachments.iter().filter_map(|one| one.version.as_deref());
-    let basis = hash(&versions.fold(components.clone(), |text, version| text + version));
+    let basis = build::hash(&versions.fold(components.clone(), |text, version| text + version));
     // `built` replaces this placeholder with the real root.
     let target = "[target]\nkind = \"sandbox\"\nroot = \"/drill\"\n";
     let head = format!(

@@ -40,7 +40,7 @@ impl Knowledge {
         self.records.iter().find(|record| record.kind == kind && record.name == name)
     }
 
-    pub fn own_job(&self, facts: &JobFacts) -> JobHealth {
+    fn own_job(&self, facts: &JobFacts) -> JobHealth {
         let record = self.record("backup", &facts.name);
         // A drill may be recorded for the job, or for the whole host.
         let drills = [&facts.name, &facts.host].map(|name| self.record("drill", name));
@@ -82,7 +82,7 @@ impl Knowledge {
     }
 
     /// Jobs in the repositories that this machine does not run.
-    pub fn other_jobs(&self) -> impl Iterator<Item = JobHealth> {
+    fn other_jobs(&self) -> impl Iterator<Item = JobHealth> {
         let series = self.seen.iter().flat_map(|seen| seen.series.iter().map(move |one| (seen, one)));
         let others = series.filter(|(_, one)| {
             one.host != self.host && !self.jobs.iter().any(|job| job.name == one.job && job.host == one.host)

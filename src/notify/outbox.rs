@@ -17,7 +17,7 @@ use crate::sys::lock::{Lock, acquire_waiting};
 
 const ENTRY_MAX_BYTES: u64 = 4 << 20;
 /// Maximum entries kept. The oldest finished entries are removed first.
-pub const ENTRIES_MAX: usize = 10_000;
+const ENTRIES_MAX: usize = 10_000;
 const SUFFIX: &str = ".event.json";
 
 #[derive(Clone, Debug)]

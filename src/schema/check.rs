@@ -42,7 +42,7 @@ pub fn finish<T: DeserializeOwned>(source: &str, mut mistakes: Vec<Mistake>) -> 
 }
 
 /// Keeps one mistake per position, because the schema check also fails wherever the parser did.
-pub fn only_first(mut mistakes: Vec<Mistake>) -> Vec<Mistake> {
+fn only_first(mut mistakes: Vec<Mistake>) -> Vec<Mistake> {
     let mut seen = BTreeSet::new();
     mistakes.retain(|mistake| seen.insert((mistake.line, mistake.column)));
     mistakes

@@ -481,7 +481,7 @@ fn names_disk(text: &str) -> bool {
 
 /// The node of partition `number` of the disk at `device`. The kernel inserts a `p` if the disk's name ends
 /// with a digit, and udev's links use `-part`.
-pub fn partition_node(device: &str, number: u32) -> String {
+fn partition_node(device: &str, number: u32) -> String {
     match device.chars().last() {
         _ if device.starts_with("/dev/disk/") => format!("{device}-part{number}"),
         Some(last) if last.is_ascii_digit() => format!("{device}p{number}"),

@@ -96,7 +96,7 @@ fn list(path: &Path, mistakes: &[Mistake], context: &Context) -> CommandResult {
 const ATTEMPTS: u32 = 2;
 
 /// `config publish`: keeps the configuration in the repository, so that it survives the loss of the site.
-pub fn publish_files(path: &Path, context: &Context) -> CommandResult {
+fn publish_files(path: &Path, context: &Context) -> CommandResult {
     // Validate first: a broken configuration would be useless in a disaster.
     context.settings()?;
     let files = SiteFiles::read(path, context)?;
@@ -115,7 +115,7 @@ pub fn publish_files(path: &Path, context: &Context) -> CommandResult {
 }
 
 /// Publishes a valid configuration if it has changed and names a key. A failure only prints a note.
-pub fn after_check(path: &Path, context: &Context) {
+fn after_check(path: &Path, context: &Context) {
     if let Err(failure) = keep_up(path, context) {
         context.output.note(&format!(
             "the repository does not have this configuration yet: {}\n`lifeboat config publish` puts \

@@ -250,7 +250,7 @@ fn resolve(task: &Task, context: &Context) {
 }
 
 /// Runs one scheduled task: checks whether it should run now, and replaces this process with its command.
-pub fn run_task(name: &str, context: &Context) -> CommandResult {
+fn run_task(name: &str, context: &Context) -> CommandResult {
     let found = tasks(context).and_then(|tasks| {
         tasks.into_iter().find(|task| task.name == name).ok_or_else(|| {
             Failure::usage(format!("nothing called {name} is scheduled"))

@@ -38,7 +38,7 @@ impl EntryMaker {
         self.names.clone()
     }
 
-    pub fn add_names(&mut self, entry: &mut Entry) {
+    fn add_names(&mut self, entry: &mut Entry) {
         let owners = &self.owners;
         let user = self.names.users.entry(entry.uid);
         entry.user = user.or_insert_with(|| owners.user_name(entry.uid).map(|n| n.to_string())).clone();

@@ -94,7 +94,7 @@ impl Scanned {
     }
 
     /// True if a pattern such as `dir/*` leaves out everything here.
-    pub(super) fn is_emptied(&self) -> bool {
+    fn is_emptied(&self) -> bool {
         self.entries.is_empty() && self.excluded.iter().any(|(_, reason)| reason.is_about_all())
     }
 }

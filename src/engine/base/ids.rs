@@ -2,75 +2,74 @@
 //!
 //! Chunk ids are keyed hashes; every other name is random, is used once, and reveals nothing.
 
-use std::fmt;
-
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+use serde::{Deserialize, Serialize};
 
 use crate::base::hex;
 
 /// Implements formatting, parsing and serde of a fixed-size id as lower-case hexadecimal.
 macro_rules! hex_id {
-    ($name:ident, $bytes:literal, $what:literal) => {
+    ($name:ident, $bytes:literal, $error:literal) => {
         impl $name {
             pub const LEN: usize = $bytes;
 
             /// Parses hexadecimal digits; `None` if `text` is not a valid id.
             pub fn parse(text: &str) -> Option<Self> {
-                hex::decode(text).map(Self)
+                crate::base::hex::decode(text).map(Self)
             }
         }
 
-        impl fmt::Display for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(&hex::encode(&self.0))
+        impl std::fmt::Display for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+                f.write_str(&crate::base::hex::encode(&self.0))
             }
         }
 
-        impl fmt::Debug for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        impl std::fmt::Debug for $name {
+            fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
                 write!(f, "{}({})", stringify!($name), self)
             }
         }
 
-        impl Serialize for $name {
-            fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                serializer.serialize_str(&hex::encode(&self.0))
+        impl serde::Serialize for $name {
+            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+                serializer.serialize_str(&crate::base::hex::encode(&self.0))
             }
         }
 
-        impl<'de> Deserialize<'de> for $name {
-            fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                let text = std::borrow::Cow::<str>::deserialize(deserializer)?;
-                Self::parse(&text).ok_or_else(|| D::Error::custom(concat!("no ", $what)))
+        impl<'de> serde::Deserialize<'de> for $name {
+            fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+                let text: std::borrow::Cow<'_, str> = serde::Deserialize::deserialize(deserializer)?;
+                Self::parse(&text).ok_or_else(|| serde::de::Error::custom($error))
             }
         }
     };
 }
+pub(crate) use hex_id;
 
 /// Keyed BLAKE3 of a chunk's plaintext (32 bytes).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ChunkId(pub [u8; 32]);
-hex_id!(ChunkId, 32, "chunk id (64 hexadecimal digits)");
+hex_id!(ChunkId, 32, "no chunk id (64 hexadecimal digits)");
 
 /// The random name of a pack (16 bytes).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct PackName(pub [u8; 16]);
-hex_id!(PackName, 16, "pack name (32 hexadecimal digits)");
+hex_id!(PackName, 16, "no pack name (32 hexadecimal digits)");
 
 /// The random name of an index segment (16 bytes).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct SegmentName(pub [u8; 16]);
-hex_id!(SegmentName, 16, "segment name (32 hexadecimal digits)");
+hex_id!(SegmentName, 16, "no segment name (32 hexadecimal digits)");
 
 /// The random name of a session, and of the snapshot it commits (16 bytes).
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct SnapshotId(pub [u8; 16]);
-hex_id!(SnapshotId, 16, "snapshot id (32 hexadecimal digits)");
+hex_id!(SnapshotId, 16, "no snapshot id (32 hexadecimal digits)");
 
 /// BLAKE3 of an object's stored bytes (32 bytes), used to link snapshots into a chain.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct ObjectHash(pub [u8; 32]);
-hex_id!(ObjectHash, 32, "object hash (64 hexadecimal digits)");
+hex_id!(ObjectHash, 32, "no object hash (64 hexadecimal digits)");
 
 impl SnapshotId {
     /// The first eight digits, which is the form that users see and type.

@@ -18,8 +18,8 @@ use crate::repo::lookup::show;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
-pub const CHANGE_SCHEMA: &str = "lifeboat.change/1";
-pub const DIFF_SCHEMA: &str = "lifeboat.diff/1";
+const CHANGE_SCHEMA: &str = "lifeboat.change/1";
+const DIFF_SCHEMA: &str = "lifeboat.diff/1";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]

@@ -25,7 +25,7 @@ use crate::repo::lookup::show;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
-pub const DUMP_SCHEMA: &str = "lifeboat.dump/1";
+const DUMP_SCHEMA: &str = "lifeboat.dump/1";
 /// Maximum number of damaged files listed by name; all are counted.
 const NAMED_MAX: usize = 1000;
 
@@ -109,7 +109,7 @@ pub fn dump(
 }
 
 /// Writes everything at and below `path` of the tree `root` as a tar archive.
-pub fn dump_tar(
+fn dump_tar(
     reading: &Reading<'_>,
     root: &ChunkList,
     path: &SnapPath,

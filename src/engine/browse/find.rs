@@ -22,7 +22,7 @@ use crate::browse::walk::{Step, Unreadable, Visitor, look_up, walk};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind};
 
-pub const FIND_SCHEMA: &str = "lifeboat.find/1";
+const FIND_SCHEMA: &str = "lifeboat.find/1";
 /// Maximum number of trees remembered as having no matches (16 bytes each).
 const BARREN_MAX: usize = 2 << 20;
 

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::base::time::Timestamp;
 use crate::repo::tree::{Entry, EntryKind};
 
-pub const ROW_SCHEMA: &str = "lifeboat.entry/1";
+const ROW_SCHEMA: &str = "lifeboat.entry/1";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 pub struct Row {

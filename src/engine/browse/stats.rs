@@ -16,7 +16,7 @@ use crate::browse::walk::{Step, Unreadable, Visitor, walk};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind};
 
-pub const STATS_SCHEMA: &str = "lifeboat.stats/1";
+const STATS_SCHEMA: &str = "lifeboat.stats/1";
 /// Maximum number of trees whose totals are cached.
 const TREES_MAX: usize = 1 << 20;
 
@@ -134,7 +134,7 @@ pub fn stats(reading: &Reading<'_>, snapshots: &[Snapshot], path: &SnapPath) -> 
 }
 
 /// Counts the repository's objects from listings alone, which every role may do.
-pub fn repository_stats(reading: &Reading<'_>) -> Result<RepositoryStats, BrowseError> {
+fn repository_stats(reading: &Reading<'_>) -> Result<RepositoryStats, BrowseError> {
     let client = reading.repository.repository().client();
     let sum = |prefix: &str| -> Result<(u64, u64), BrowseError> {
         let listed = client.list(prefix)?;

@@ -11,7 +11,7 @@ use crate::base::time::Timestamp;
 use crate::repo::tree::{Entry, EntryKind};
 use crate::sys::meta::acl::{self, ACCESS_ACL, DEFAULT_ACL, mode_without_acl};
 
-pub const TAR_BLOCK: usize = 512;
+const TAR_BLOCK: usize = 512;
 /// Longest name or link target in a ustar header.
 const NAME_BYTES: usize = 100;
 /// Longest user or group name in a ustar header, without its NUL.

@@ -33,8 +33,8 @@ impl Default for ChunkerParams {
 }
 
 /// Default minimum chunk size. See benches/README.md for the measurement behind the 128 KiB mean.
-pub const DEFAULT_MIN_BYTES: u64 = 64 << 10;
-pub const DEFAULT_MAX_BYTES: u64 = 192 << 10;
+const DEFAULT_MIN_BYTES: u64 = 64 << 10;
+const DEFAULT_MAX_BYTES: u64 = 192 << 10;
 
 /// Invalid chunking parameters.
 #[derive(Debug, thiserror::Error)]

@@ -16,9 +16,9 @@ use crate::base::secret::Secret32;
 use crate::crypto::error::CryptoError;
 
 /// Plaintext bytes of every piece but the last.
-pub const PIECE_LEN: usize = 64 << 10;
+const PIECE_LEN: usize = 64 << 10;
 /// Bytes of a piece's tag.
-pub const TAG_LEN: usize = 16;
+const TAG_LEN: usize = 16;
 /// Stored bytes of every piece but the last.
 pub const SEALED_PIECE_LEN: usize = PIECE_LEN + TAG_LEN;
 /// Bytes of the nonce between header and payload.

@@ -8,9 +8,8 @@ use std::fmt;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD_NO_PAD as BASE64;
 use ring::signature::{ED25519, Ed25519KeyPair, KeyPair as _, UnparsedPublicKey};
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
-use crate::base::hex;
+use crate::base::ids::hex_id;
 use crate::base::secret::Secret32;
 use crate::crypto::derive::random_secret;
 use crate::crypto::error::CryptoError;
@@ -77,13 +76,9 @@ impl fmt::Debug for SigningKey {
 /// A signer's public key; 64 hexadecimal digits in JSON and messages.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct PublicKey(pub [u8; 32]);
+hex_id!(PublicKey, 32, "not an Ed25519 public key (64 hexadecimal digits)");
 
 impl PublicKey {
-    /// Parses hexadecimal digits; `None` if `text` is not a valid key.
-    pub fn parse(text: &str) -> Option<Self> {
-        hex::decode(text).map(Self)
-    }
-
     /// Whether `signature` was made by this key over `message` for `context`.
     pub fn verify(
         &self,
@@ -106,32 +101,6 @@ impl PublicKey {
         UnparsedPublicKey::new(&ED25519, &self.0)
             .verify(&enveloped(payload_type, payload), signature)
             .map_err(|_| CryptoError::Signature)
-    }
-}
-
-impl fmt::Display for PublicKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&hex::encode(&self.0))
-    }
-}
-
-impl fmt::Debug for PublicKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "PublicKey({self})")
-    }
-}
-
-impl Serialize for PublicKey {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        serializer.collect_str(self)
-    }
-}
-
-impl<'de> Deserialize<'de> for PublicKey {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        let text = std::borrow::Cow::<str>::deserialize(deserializer)?;
-        Self::parse(&text)
-            .ok_or_else(|| D::Error::custom("not an Ed25519 public key (64 hexadecimal digits)"))
     }
 }
 

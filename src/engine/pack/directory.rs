@@ -6,7 +6,7 @@ use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::limits;
 
 /// Magic number of the skippable frame that holds the directory.
-pub const DIRECTORY_MAGIC: u32 = 0x184D_2A5C;
+const DIRECTORY_MAGIC: u32 = 0x184D_2A5C;
 /// First bytes of the directory.
 const MARK: &[u8; 4] = b"LBPD";
 /// First bytes of the trailer.

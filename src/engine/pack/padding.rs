@@ -4,9 +4,9 @@
 //! for packs.
 
 /// Magic number of the skippable frame that holds padding (and a pack's trailer).
-pub const PADDING_MAGIC: u32 = 0x184D_2A5D;
+const PADDING_MAGIC: u32 = 0x184D_2A5D;
 /// Size of a skippable frame's header.
-pub const SKIPPABLE_HEADER_BYTES: usize = 8;
+const SKIPPABLE_HEADER_BYTES: usize = 8;
 
 pub fn padded_len(len: u64) -> u64 {
     if len < 2 {

@@ -10,14 +10,14 @@ pub mod fingerprint;
 pub mod generations;
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
+use crate::base::ids::hex_id;
+use crate::base::limits;
 use crate::base::time::Timestamp;
-use crate::base::{hex, limits};
 use crate::crypto::sign::{PublicKey, SigningKey, signature_from_text, signature_to_text};
 use crate::crypto::x25519::Recipient;
 use crate::repo::layout::CONFIG_KEY;
@@ -41,42 +41,12 @@ const SECOND: Duration = Duration::from_secs(1);
 /// 32 public bytes, written in JSON as 64 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub struct Commitment(pub [u8; 32]);
+hex_id!(Commitment, 32, "no commitment (64 hexadecimal digits)");
 
 /// The random id of a repository: 16 bytes, written in JSON as 32 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct RepositoryId(pub [u8; 16]);
-
-/// Implements `Display`, `Debug` and serde using hexadecimal.
-macro_rules! hex_encoded {
-    ($name:ident, $what:literal) => {
-        impl fmt::Display for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str(&hex::encode(&self.0))
-            }
-        }
-
-        impl fmt::Debug for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                write!(f, "{}({self})", stringify!($name))
-            }
-        }
-
-        impl Serialize for $name {
-            fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-                serializer.collect_str(self)
-            }
-        }
-
-        impl<'de> Deserialize<'de> for $name {
-            fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-                let text = std::borrow::Cow::<str>::deserialize(deserializer)?;
-                hex::decode(&text).map(Self).ok_or_else(|| serde::de::Error::custom(concat!("no ", $what)))
-            }
-        }
-    };
-}
-hex_encoded!(Commitment, "commitment (64 hexadecimal digits)");
-hex_encoded!(RepositoryId, "repository id (32 hexadecimal digits)");
+hex_id!(RepositoryId, 16, "no repository id (32 hexadecimal digits)");
 
 /// How files are cut into chunks: an algorithm and its parameters, which the chunker's module interprets.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

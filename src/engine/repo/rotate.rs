@@ -61,7 +61,7 @@ pub fn rotate(
         let sealed = sealed::seal(&certificate.recipient, &Renewal { keys }.encode())
             .map_err(|source| SlotError::Seal { recipient: slot.clone(), source })?;
         spare::create(client, &renewal_key(slot, newest)?, Bytes::from(sealed))
-            .map_err(|source| SlotError::Store { slot: slot.clone(), source: Box::new(source) })?;
+            .map_err(|source| SlotError::store(slot, source))?;
     }
     if !generations::add(client, root, &all).map_err(store_error)? {
         return Err(SlotError::Rotated);
@@ -88,5 +88,5 @@ pub fn is_outdated(key: &str, newest: &Generation) -> bool {
 }
 
 fn store_error(source: StoreError) -> SlotError {
-    SlotError::Store { slot: "generations".into(), source: Box::new(source) }
+    SlotError::store("generations", source)
 }

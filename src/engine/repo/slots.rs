@@ -96,7 +96,7 @@ pub fn is_restorer_slot(key: &str) -> bool {
 pub fn slot_kind(client: &Client, name: &str) -> Result<Option<String>, SlotError> {
     let sealed = client
         .get_bounded(&slot_key(name)?, limits::SLOT_MAX_BYTES)
-        .map_err(|source| SlotError::Store { slot: name.into(), source: Box::new(source) })?;
+        .map_err(|source| SlotError::store(name, source))?;
     Ok(recipient_kind(&sealed))
 }
 
@@ -169,7 +169,7 @@ pub fn check_removable(client: &Client, keyring: &Keyring, names: &[String]) -> 
 /// Deletes a slot and its companion files.
 pub fn remove_slot(client: &Client, keyring: &Keyring, name: &str) -> Result<(), SlotError> {
     check_removable(client, keyring, &[name.to_owned()])?;
-    let failed = |source| SlotError::Store { slot: name.into(), source: Box::new(source) };
+    let failed = |source| SlotError::store(name, source);
     removal::note(client, keyring, name)?;
     spare::delete(client, &slot_key(name)?).map_err(failed)?;
     delete_companions(client, name).map_err(failed)
@@ -182,8 +182,7 @@ impl SlotName {
 }
 
 pub(in crate::repo) fn slot_key(name: &str) -> Result<Key, SlotError> {
-    Key::new(format!("{KEYS_PREFIX}{name}{SUFFIX}"))
-        .map_err(|source| SlotError::Store { slot: name.into(), source: Box::new(source) })
+    Key::new(format!("{KEYS_PREFIX}{name}{SUFFIX}")).map_err(|source| SlotError::store(name, source))
 }
 
 fn write_slot(
@@ -199,7 +198,7 @@ fn write_slot(
         .seal_slot(&contents.encode(), prompts)
         .map_err(|source| SlotError::Seal { recipient: recipient.describe(), source })?;
     spare::create(client, &slot_key(&name.to_string())?, Bytes::from(sealed))
-        .map_err(|source| SlotError::Store { slot: name.to_string(), source: Box::new(source) })?;
+        .map_err(|source| SlotError::store(&name.to_string(), source))?;
     Ok(name)
 }
 

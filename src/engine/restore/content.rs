@@ -28,7 +28,7 @@ const OPEN_FILES_MAX: usize = 192;
 const PREALLOCATE_MIN_BYTES: u64 = 4 << 20;
 
 /// The temporary name of an incomplete file.
-pub fn name_beside(path: &[u8]) -> Vec<u8> {
+fn name_beside(path: &[u8]) -> Vec<u8> {
     format!(".lifeboat-{}", hex::encode(&path_hash(path))).into_bytes()
 }
 

@@ -15,7 +15,7 @@ use crate::restore::error::RestoreError;
 /// Maximum entries in a plan. Guards against trees crafted to exhaust memory by repeating subtrees.
 pub const ITEMS_MAX: usize = 1 << 27;
 /// Maximum placements in a plan.
-pub const PLACEMENTS_MAX: usize = 1 << 30;
+const PLACEMENTS_MAX: usize = 1 << 30;
 /// The parent of entries directly in the target.
 pub const ROOT: u32 = u32::MAX;
 const NONE: u32 = u32::MAX;

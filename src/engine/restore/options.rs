@@ -11,14 +11,14 @@ use serde::{Deserialize, Serialize};
 use crate::sys::parallel;
 
 /// Largest gap between two needed blocks that is read through to save a request, on a local store.
-pub const LOCAL_GAP_BYTES: u64 = 64 << 10;
+const LOCAL_GAP_BYTES: u64 = 64 << 10;
 /// Maximum request size on a local store, which also bounds the encrypted data held per worker.
-pub const SPAN_MAX_BYTES: u64 = 4 << 20;
+const SPAN_MAX_BYTES: u64 = 4 << 20;
 /// Largest gap read through on a remote store: the data an 80 MB/s link carries in a 50 ms round trip.
-pub const REMOTE_GAP_BYTES: u64 = 4 << 20;
+const REMOTE_GAP_BYTES: u64 = 4 << 20;
 /// Maximum request size on a remote store: a whole pack, if all threads together stay within
 /// [`REMOTE_BUDGET_BYTES`].
-pub const REMOTE_SPAN_MAX_BYTES: u64 = 40 << 20;
+const REMOTE_SPAN_MAX_BYTES: u64 = 40 << 20;
 /// Approximate limit for the data that all threads hold, encrypted and decrypted.
 const REMOTE_BUDGET_BYTES: u64 = 768 << 20;
 /// Memory for everything else in the process, including buffers kept for reuse.

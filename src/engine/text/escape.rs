@@ -84,6 +84,12 @@ fn is_unsafe(c: char) -> bool {
     c.is_control() || marks || matches!(c, '\u{2028}'..='\u{202e}')
 }
 
+/// A gitignore pattern that matches only this path.
+pub fn glob(path: &str) -> String {
+    let special = |c: char| "*?[]{}\\! #".contains(c);
+    path.chars().flat_map(|c| special(c).then_some('\\').into_iter().chain([c])).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::{bytes, lines, text};

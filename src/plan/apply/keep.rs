@@ -20,7 +20,7 @@ use crate::sys::error::SysError;
 use crate::sys::file::read_bounded;
 
 /// Runs kept per plan name. This is enough for predictions, which use the newest runs.
-pub const RUNS_KEPT: usize = 50;
+const RUNS_KEPT: usize = 50;
 /// Built plans kept per plan name.
 pub const PLANS_KEPT: usize = 100;
 /// Maximum size of a built plan that is read to find its name.

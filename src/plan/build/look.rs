@@ -24,7 +24,7 @@ pub const LOADED_TIMES: u64 = 3;
 /// The fraction of an image's size that is sure to be available for files.
 const IMAGE_SHARE: f64 = 0.92;
 
-pub fn find_program(name: &str) -> Option<PathBuf> {
+fn find_program(name: &str) -> Option<PathBuf> {
     if name.contains('/') {
         return Some(PathBuf::from(name)).filter(|path| path.is_file());
     }

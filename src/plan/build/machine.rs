@@ -58,7 +58,7 @@ pub fn stage_of(kind: &str) -> Option<Stage> {
 }
 
 /// The system state that `snapshot` captured, if any.
-pub fn state_of(
+fn state_of(
     indexed: &IndexedRepository,
     interrupt: &Interrupt,
     snapshot: &Snapshot,

@@ -214,7 +214,7 @@ fn call(call: &HttpCall, values: &Value) -> String {
 }
 
 /// Describes a condition as a clause that can follow "check that".
-pub fn condition_text(condition: &Condition, values: &Value) -> String {
+fn condition_text(condition: &Condition, values: &Value) -> String {
     match condition {
         Condition::Program(one) => match &one.what {
             Executable::Arguments(_) => {

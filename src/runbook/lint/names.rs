@@ -10,7 +10,7 @@ use crate::runbook::model::{
 use crate::runbook::order::order;
 use crate::schema::mistake::Mistake;
 
-pub const RUN_FIELDS: [&str; 7] = ["id", "runbook", "mode", "operator", "host", "started", "phase"];
+const RUN_FIELDS: [&str; 7] = ["id", "runbook", "mode", "operator", "host", "started", "phase"];
 const STEP_FIELDS: [&str; 8] = ["output", "state", "done", "failed", "skipped", "error", "status", "by"];
 
 /// A template or a condition.

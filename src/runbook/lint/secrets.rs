@@ -37,7 +37,7 @@ const ADVICE: &str =
     "[secrets.NAME] with file, variable, command or credential, and { secret = \"NAME\" } here";
 
 /// Whether `name` suggests that its value is a secret.
-pub fn sounds_secret(name: &str) -> bool {
+fn sounds_secret(name: &str) -> bool {
     let name = name.to_lowercase().replace('-', "_");
     WORDS.iter().any(|word| name.contains(word))
 }

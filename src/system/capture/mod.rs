@@ -42,7 +42,7 @@ use crate::system::model::storage::DeviceKind;
 use crate::system::model::{CollectorReport, Outcome, SCHEMA, SystemState};
 
 /// Default time limit for each collector.
-pub const TIME_LIMIT: Duration = Duration::from_secs(120);
+const TIME_LIMIT: Duration = Duration::from_secs(120);
 /// Extra wait after a collector's time limit, since programs are asked to exit before being killed.
 const GRACE: Duration = Duration::from_secs(8);
 /// How often to check for an interrupt.

@@ -21,7 +21,7 @@ use crate::system::database::rdb::Rdb;
 use crate::system::database::spec::Server;
 
 pub const FILE: &str = "dump.rdb";
-pub const CLIENTS: &[&str] = &["redis-cli", "valkey-cli"];
+const CLIENTS: &[&str] = &["redis-cli", "valkey-cli"];
 /// Default time limit for BGSAVE.
 const SAVE_LIMIT: Duration = Duration::from_secs(3600);
 /// How often to check whether BGSAVE has finished.

@@ -7,7 +7,7 @@ use crate::system::model::boot::Firmware;
 /// A captured disk and its replacement.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Mapped {
-    /// Key of the captured disk; see [`captured_disk`].
+    /// Key of the captured disk; see `bare_metal::captured_disk`.
     pub from: String,
     pub to: TargetDisk,
     /// The smallest addressable unit of the target, in bytes: 512 for an image.

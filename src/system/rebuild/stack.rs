@@ -122,7 +122,7 @@ impl<'a> Stack<'a> {
     }
 
     /// The shortest mount point of a device's contents, from fstab and from the captured mounts.
-    pub fn mounted_at(&self, key: &str) -> Option<&'a str> {
+    fn mounted_at(&self, key: &str) -> Option<&'a str> {
         let storage = self.storage();
         let fstab = storage.fstab.iter().filter(|entry| entry.device.as_deref() == Some(key));
         let mounts = storage.mounts.iter().filter(|mount| mount.device.as_deref() == Some(key));

@@ -49,7 +49,7 @@ pub fn compare(context: &Context) -> Result<(), Failure> {
             .map(OsString::from)
             .to_vec();
         words.push(scratch.path.clone().into());
-        words.extend(files.iter().flat_map(|file| ["--include".into(), pattern(file).into()]));
+        words.extend(files.iter().flat_map(|file| ["--include".into(), escape::glob(file).into()]));
         done(call(words, Input::Nothing, false, context)?, "restore")?;
         for file in &files {
             let back = read_bounded(&scratch.path.join(file.trim_start_matches('/')), FILE_MAX_BYTES)?;
@@ -97,9 +97,4 @@ fn some_files(job: &str, repository: &str, context: &Context) -> Result<Vec<Stri
     let files: Vec<String> = listed.lines().filter_map(path).collect();
     let every = files.len().div_ceil(FILES_MAX).max(1);
     Ok(files.into_iter().step_by(every).collect())
-}
-
-fn pattern(path: &str) -> String {
-    let special = |c: char| "\\*?[]{}!# ".contains(c);
-    path.chars().flat_map(|c| special(c).then_some('\\').into_iter().chain([c])).collect()
 }

@@ -12,7 +12,7 @@ use crate::crypto::sign::PublicKey;
 use crate::repo::certificate::{Certificate, SignedCertificate};
 use crate::repo::config::{Generation, PublicHalves, RepositoryId};
 use crate::repo::layout::KEYS_PREFIX;
-use crate::repo::slots::error::{SlotError, failed};
+use crate::repo::slots::error::SlotError;
 use crate::repo::slots::name::SlotName;
 use crate::repo::spare;
 use crate::store::client::Client;
@@ -30,7 +30,7 @@ pub fn is_renewal(key: &str) -> bool {
 }
 
 fn key_of(slot: &str, suffix: &str) -> Result<Key, SlotError> {
-    Key::new(format!("{KEYS_PREFIX}{slot}{suffix}")).map_err(|source| failed(slot, source))
+    Key::new(format!("{KEYS_PREFIX}{slot}{suffix}")).map_err(|source| SlotError::store(slot, source))
 }
 
 /// The name of the file that gives `slot` the keys of generation `newest`. The name differs for each attempt,
@@ -47,7 +47,7 @@ pub(super) fn store_certificate(
 ) -> Result<(), SlotError> {
     // Serialising two strings cannot fail.
     let body = Bytes::from(serde_json::to_vec(certificate).expect("serialisable"));
-    spare::create(client, &key_of(slot, SUFFIX)?, body).map_err(|source| failed(slot, source))
+    spare::create(client, &key_of(slot, SUFFIX)?, body).map_err(|source| SlotError::store(slot, source))
 }
 
 /// Reads the certificate of `slot`. Checks its role and label against the name, to detect a swap.
@@ -58,7 +58,7 @@ pub fn certificate_of(client: &Client, public: &PublicHalves, slot: &str) -> Res
     read.map_err(|error| match error {
         Unread::Damaged(what) => unknown(what),
         Unread::Store(StoreError::NotFound { .. }) => unknown("it is missing".into()),
-        Unread::Store(source) => failed(slot, source),
+        Unread::Store(source) => SlotError::store(slot, source),
     })
 }
 

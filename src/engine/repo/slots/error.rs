@@ -80,6 +80,10 @@ pub enum SlotError {
 }
 
 impl SlotError {
+    pub fn store(slot: &str, source: StoreError) -> Self {
+        SlotError::Store { slot: slot.into(), source: Box::new(source) }
+    }
+
     pub fn kind(&self) -> ErrorKind {
         match self {
             SlotError::NoIdentity { .. }
@@ -101,8 +105,4 @@ impl SlotError {
             SlotError::LastRestorer { .. } => ErrorKind::Failed,
         }
     }
-}
-
-pub(super) fn failed(slot: &str, source: StoreError) -> SlotError {
-    SlotError::Store { slot: slot.into(), source: Box::new(source) }
 }

@@ -245,7 +245,7 @@ impl Search<'_> {
             Ok(plain) => Zeroizing::new(plain),
             Err(Unread::Store(StoreError::NotFound { .. })) => return Ok(()),
             Err(Unread::Store(source)) => {
-                return Err(SlotError::Store { slot: name.into(), source: Box::new(source) });
+                return Err(SlotError::store(name, source));
             }
             Err(Unread::Damaged(source)) => return Err(SlotError::Open { slot: name.into(), source }),
         };
@@ -274,7 +274,7 @@ impl Search<'_> {
                 Ok(Some(sealed))
             }
             Err(error) if error.is_not_found() => Ok(None),
-            Err(source) => Err(SlotError::Store { slot: name.into(), source: Box::new(source) }),
+            Err(source) => Err(SlotError::store(name, source)),
         }
     }
 }

@@ -19,7 +19,7 @@ use crate::repo::keyring::Keyring;
 use crate::repo::layout::KEYS_PREFIX;
 use crate::repo::record;
 use crate::repo::slots::certificates::certificate_of;
-use crate::repo::slots::error::{SlotError, failed};
+use crate::repo::slots::error::SlotError;
 use crate::repo::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -40,10 +40,11 @@ pub(super) fn note(client: &Client, keyring: &Keyring, slot: &str) -> Result<(),
     let body = Removal { schema: SCHEMA.into(), slot: slot.into() };
     // Serialising two strings cannot fail.
     let body = record::encode(keyring, SIGN_CONTEXT, &body).expect("serialisable");
-    let key = Key::new(format!("{KEYS_PREFIX}{slot}{SUFFIX}")).map_err(|source| failed(slot, source))?;
+    let key =
+        Key::new(format!("{KEYS_PREFIX}{slot}{SUFFIX}")).map_err(|source| SlotError::store(slot, source))?;
     match spare::create(client, &key, Bytes::from(body)) {
         Ok(()) | Err(StoreError::AlreadyExists { .. }) => Ok(()),
-        Err(source) => Err(failed(slot, source)),
+        Err(source) => Err(SlotError::store(slot, source)),
     }
 }
 
@@ -97,7 +98,7 @@ pub fn repeat(client: &Client) -> Result<Vec<String>, SlotError> {
     for (slot, keys) in &remains {
         for key in keys {
             let deleted = Key::new(key.clone()).and_then(|key| spare::delete(client, &key));
-            deleted.map_err(|source| failed(slot, source))?;
+            deleted.map_err(|source| SlotError::store(slot, source))?;
         }
     }
     Ok(remains.into_keys().collect())

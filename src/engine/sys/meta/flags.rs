@@ -9,27 +9,27 @@ use std::os::fd::AsFd;
 use rustix::fs::IFlags;
 use rustix::io::Errno;
 
-pub const SECURE_DELETION: u32 = 0x0000_0001;
-pub const UNDELETABLE: u32 = 0x0000_0002;
-pub const COMPRESSED: u32 = 0x0000_0004;
+const SECURE_DELETION: u32 = 0x0000_0001;
+const UNDELETABLE: u32 = 0x0000_0002;
+const COMPRESSED: u32 = 0x0000_0004;
 pub const SYNC: u32 = 0x0000_0008;
 pub const IMMUTABLE: u32 = 0x0000_0010;
 pub const APPEND: u32 = 0x0000_0020;
 pub const NODUMP: u32 = 0x0000_0040;
 pub const NOATIME: u32 = 0x0000_0080;
-pub const NOCOMPRESS: u32 = 0x0000_0400;
-pub const JOURNAL_DATA: u32 = 0x0000_4000;
-pub const NOTAIL: u32 = 0x0000_8000;
+const NOCOMPRESS: u32 = 0x0000_0400;
+const JOURNAL_DATA: u32 = 0x0000_4000;
+const NOTAIL: u32 = 0x0000_8000;
 /// Changes to the directory are synchronous.
-pub const DIRSYNC: u32 = 0x0001_0000;
+const DIRSYNC: u32 = 0x0001_0000;
 /// The top of a hierarchy, for the allocator.
-pub const TOPDIR: u32 = 0x0002_0000;
-pub const NOCOW: u32 = 0x0080_0000;
+const TOPDIR: u32 = 0x0002_0000;
+const NOCOW: u32 = 0x0080_0000;
 /// New entries inherit the directory's project.
-pub const PROJECT_INHERIT: u32 = 0x2000_0000;
+const PROJECT_INHERIT: u32 = 0x2000_0000;
 
 /// All flags that are reported and restored.
-pub const RESTORABLE: u32 = SECURE_DELETION
+const RESTORABLE: u32 = SECURE_DELETION
     | UNDELETABLE
     | COMPRESSED
     | SYNC

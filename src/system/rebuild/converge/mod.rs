@@ -112,12 +112,6 @@ impl Converge<'_> {
     }
 }
 
-/// A gitignore pattern that matches only this path.
-fn literal(path: &str) -> String {
-    let special = |c: char| "*?[]{}\\! #".contains(c);
-    path.chars().flat_map(|c| special(c).then_some('\\').into_iter().chain([c])).collect()
-}
-
 /// Returns a closure that appends repeatable actions to `stage`, each depending on its predecessor.
 fn chain(rebuild: &mut Rebuild, stage: Stage) -> impl FnMut(&str, &str, Operation) + '_ {
     let last = rebuild.actions.iter().rfind(|action| action.stage == stage);

@@ -5,8 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::system::action::{CommandLine, Operation, Stage, Stdin};
 use crate::system::model::packages::{Package, PackageManager, PackageStatus};
-use crate::system::rebuild::converge::{Converge, chain, literal};
+use crate::system::rebuild::converge::{Converge, chain};
 use crate::system::rebuild::request::Rebuild;
+use crate::text::escape::glob;
 
 /// Maximum number of packages named in a warning.
 const NAMED_MAX: usize = 10;
@@ -109,7 +110,7 @@ pub(super) fn plan(asked: &Converge<'_>, rebuild: &mut Rebuild) {
     let mut add = chain(rebuild, Stage::Packages);
     let sources = sources(asked);
     if !sources.is_empty() {
-        let include = sources.into_iter().map(|path| literal(path)).collect();
+        let include = sources.into_iter().map(|path| glob(path)).collect();
         let files = Operation::RestoreFiles { target: asked.root.to_owned(), include };
         add("repositories", "restore repositories and their keys", files);
     }
