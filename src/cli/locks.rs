@@ -28,7 +28,7 @@ const EVIDENCE_DEFAULT: Duration = Duration::from_secs(400 * 86_400);
 pub fn places(context: &Context, choice: &RepositoryChoice) -> Result<Vec<Place>, Failure> {
     let open = |name: Option<&str>, url: &str| {
         let client = choice.open(url, false).and_then(Client::new);
-        let client = client.map(|client| client.heeding(context.interrupt_flag()));
+        let client = client.map(|client| client.with_interrupt(context.interrupt_flag()));
         client.map(|client| Place { name: name.map(str::to_owned), client })
     };
     if choice.replicas.is_empty() {

@@ -87,7 +87,7 @@ pub fn store(context: &Context, choice: &RepositoryChoice, create: bool) -> Resu
         StoreError::NoStore { location } if was_here(location) => gone(location),
         _ => another_users(&choice.url, &error).unwrap_or_else(|| Failure::from(&error)),
     })?;
-    Ok(client.heeding(context.interrupt_flag()))
+    Ok(client.with_interrupt(context.interrupt_flag()))
 }
 
 fn was_used(paths: &LocalPaths, location: &str) -> bool {

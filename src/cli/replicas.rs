@@ -97,7 +97,7 @@ pub fn open_all(
         None => queue_dir(context, choice)?,
     };
     let set = ReplicatedStore::new(opened, choice.set, queues.as_deref()).map_err(failed)?;
-    Ok(Client::new(Arc::new(set))?.heeding(context.interrupt_flag()))
+    Ok(Client::new(Arc::new(set))?.with_interrupt(context.interrupt_flag()))
 }
 
 /// The directory for the queues of a repository's replicas; `None` if the state directory cannot be used.

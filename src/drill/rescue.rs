@@ -279,7 +279,7 @@ pub fn execute(
             options.only.push(step.id.clone());
         }
         let Work::Files(files) = &step.work else { continue };
-        let restored = persevere(context, plan, &mut options, &mut host.jobs)?;
+        let restored = apply_despite_failures(context, plan, &mut options, &mut host.jobs)?;
         let known = restored.steps.iter().find(|known| known.id == step.id);
         if let Some(job) = job_of(&mut host.jobs, step) {
             examine(context, plan, (step, files), known, job)?;
@@ -296,14 +296,14 @@ pub fn execute(
         let looked = if options.only.is_empty() {
             None
         } else {
-            Some(persevere(context, plan, &mut options, &mut host.jobs)?)
+            Some(apply_despite_failures(context, plan, &mut options, &mut host.jobs)?)
         };
         begins(free(plan, looked.as_ref()))?;
     }
     options.only.clear();
     let record = match record {
         Some(record) => record,
-        None => persevere(context, plan, &mut options, &mut host.jobs)?,
+        None => apply_despite_failures(context, plan, &mut options, &mut host.jobs)?,
     };
     if record.steps.iter().any(|step| step.state == "waiting") {
         return Ok(false);
@@ -314,7 +314,7 @@ pub fn execute(
 
 /// Applies the plan, and continues after failed steps. Failures to set up the machine, such as an unavailable
 /// package, become findings; files and databases are judged elsewhere.
-fn persevere(
+fn apply_despite_failures(
     context: &Context<'_>,
     plan: &Plan,
     options: &mut Options,

@@ -69,7 +69,7 @@ impl Notifier<'_> {
                     scope.spawn(|| {
                         while let Some((_, items)) = { lock(&lanes).pop_first() } {
                             for item in items {
-                                self.pursue(&item, until, &result);
+                                self.try_channels(&item, until, &result);
                             }
                         }
                     });
@@ -106,7 +106,7 @@ impl Notifier<'_> {
     }
 
     /// Tries one message's channels until one accepts it or all have failed for now.
-    fn pursue(&self, item: &Item, until: Duration, result: &Mutex<Delivered>) {
+    fn try_channels(&self, item: &Item, until: Duration, result: &Mutex<Delivered>) {
         loop {
             let left = until.saturating_sub(self.clock.elapsed());
             if left < ATTEMPT_MIN {
@@ -425,7 +425,7 @@ impl Notifier<'_> {
         let result = Mutex::new(Delivered::default());
         for items in self.lanes()?.into_values() {
             for item in items {
-                self.pursue(&item, self.clock.elapsed() + budget, &result);
+                self.try_channels(&item, self.clock.elapsed() + budget, &result);
             }
         }
         Ok(())

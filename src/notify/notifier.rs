@@ -89,7 +89,7 @@ impl<'a> Notifier<'a> {
         let mut route = Route::default();
         if action == Action::Resolve {
             self.answer(&open, &mut entry)?;
-            route = Route::knowing(&entry.deliveries);
+            route = Route::skipping_recipients(&entry.deliveries);
         }
         for rule in &rules {
             self.apply(rule, &entry, is_told, &mut route);

@@ -35,7 +35,7 @@ pub struct Route {
 
 impl Route {
     /// An empty route that skips anyone who is already a recipient in `deliveries`.
-    pub fn knowing(deliveries: &[Delivery]) -> Self {
+    pub fn skipping_recipients(deliveries: &[Delivery]) -> Self {
         let seen = deliveries.iter().map(|one| one.recipient().to_owned()).collect();
         Self { seen, ..Self::default() }
     }
@@ -97,7 +97,7 @@ impl Route {
         self.add_contact(directory, first, routing_key);
         let ack_within = seconds(group.ack_within.unwrap_or(ACK_WITHIN));
         let steps = others.iter().map(|name| LadderStep { to: vec![name.clone()], ack_within });
-        self.ladder(steps.collect(), ack_within, before, routing_key);
+        self.start_escalation(steps.collect(), ack_within, before, routing_key);
     }
 
     /// Adds the first step of an escalation, and keeps the others for later.
@@ -110,10 +110,16 @@ impl Route {
         first.to.iter().for_each(|name| self.add(directory, name, routing_key));
         let steps =
             steps.map(|step| LadderStep { to: step.to.clone(), ack_within: seconds(step.ack_within) });
-        self.ladder(steps.collect(), seconds(first.ack_within), before, routing_key);
+        self.start_escalation(steps.collect(), seconds(first.ack_within), before, routing_key);
     }
 
-    fn ladder(&mut self, steps: Vec<LadderStep>, ack_within: i64, before: usize, routing_key: RoutingKey) {
+    fn start_escalation(
+        &mut self,
+        steps: Vec<LadderStep>,
+        ack_within: i64,
+        before: usize,
+        routing_key: RoutingKey,
+    ) {
         if routing_key.action == Action::Trigger && !steps.is_empty() {
             // The acknowledgement timeout starts when quiet hours end.
             let due = self.deliveries[before..].iter().map(|one| one.due).max().unwrap_or(routing_key.now);

@@ -163,7 +163,7 @@ pub fn verify(state_dir: &Path, repository: &Repository, run: &str) -> Result<Fi
             None => "it was never signed, so this record cannot be verified".to_owned(),
         }),
     }
-    finding.remarks = evidence::few(ignored, &place_of(run));
+    finding.remarks = evidence::summarise_ignored(ignored, &place_of(run));
     Ok(finding)
 }
 

@@ -89,7 +89,7 @@ impl Archive {
                 }
             }
         }
-        standing.ignored = evidence::few(standing.ignored, &claim_prefix(runbook));
+        standing.ignored = evidence::summarise_ignored(standing.ignored, &claim_prefix(runbook));
         Ok(standing)
     }
 
@@ -137,7 +137,7 @@ impl Archive {
                 Err(error) => return Err(error.into()),
             }
         }
-        Err(no_name_left(runbook).into())
+        Err(names_exhausted(runbook).into())
     }
 
     pub fn release(&self, runbook: &str, run: &str, time: Timestamp) -> Result<(), EvidenceError> {
@@ -154,11 +154,11 @@ impl Archive {
                 result => return result,
             }
         }
-        Err(no_name_left(runbook))
+        Err(names_exhausted(runbook))
     }
 }
 
-fn no_name_left(runbook: &str) -> EvidenceError {
+fn names_exhausted(runbook: &str) -> EvidenceError {
     let what = "cannot find an unused name for the claim".to_owned();
     EvidenceError::Encode { key: claim_prefix(runbook), what }
 }

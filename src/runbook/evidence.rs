@@ -118,7 +118,7 @@ impl Archive {
             }
         }
         let place = format!("{EVIDENCE_PREFIX}runs/{run}/");
-        let ignored = evidence::few(ignored, &place);
+        let ignored = evidence::summarise_ignored(ignored, &place);
         let signer = signer.ok_or(EvidenceError::NotFound { key: place })?;
         Ok(Fetched { lines: bytes, signer, ignored })
     }

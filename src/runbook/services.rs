@@ -62,7 +62,7 @@ pub trait Services: Sync {
 /// Receives the events of a run.
 pub trait Watcher: Sync {
     /// Called after a record was written, with the new state of the run.
-    fn saw(&self, entry: &Entry, state: &RunState);
+    fn on_entry(&self, entry: &Entry, state: &RunState);
 
     /// Reports a message that is not recorded in the run's journal.
     fn note(&self, text: &str);

@@ -388,7 +388,7 @@ fn back_up(
     let client = repository.client().clone();
     let progress = context.output.progress();
     let engine = BackupContext { monitor: &progress, interrupt, clock: &SystemClock };
-    let report = until_it_counts(args, context, &task, &repository, resolved, &engine)?;
+    let report = back_up_until_valid(args, context, &task, &repository, resolved, &engine)?;
     progress.finish();
     let state = replicas::finish(&client, interrupt);
     *figures = report::figures(&report, state.as_ref());
@@ -407,7 +407,7 @@ fn back_up(
 }
 
 /// Backs up, and starts over if a garbage collection has invalidated the backup.
-fn until_it_counts(
+fn back_up_until_valid(
     args: &Args,
     context: &Context,
     task: &Task<'_>,

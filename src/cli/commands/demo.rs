@@ -176,7 +176,7 @@ impl Demo<'_> {
         self.backup()?;
         self.lifeboat(&["snapshots"])?;
         self.chapter("Disaster: files overwritten, cut, deleted, one quietly corrupted")?;
-        sample::ruin(&data).map_err(failed("ruin the data in", &data))?;
+        sample::damage_files(&data).map_err(failed("ruin the data in", &data))?;
         let ruined = self.record("the data after the disaster", &data)?;
         let lost = after.differences(&ruined).len() as u64;
         self.say(&format!("   {} have changed", format::counted(lost, "entry", "entries")))?;

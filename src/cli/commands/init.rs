@@ -103,7 +103,7 @@ const NAMES_WAIT: Duration = Duration::from_millis(500);
 /// `repo::init`, which can explain how to recover them.
 fn check_bucket(url: &str, choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
     let options = S3Options::parse(url.trim_start_matches("s3://")).map_err(Failure::usage)?;
-    let client = choice.open(url, false).and_then(Client::new)?.heeding(context.interrupt_flag());
+    let client = choice.open(url, false).and_then(Client::new)?.with_interrupt(context.interrupt_flag());
     match client.list(KEYS) {
         Ok(_) => {}
         Err(StoreError::NoStore { .. }) => return Ok(()),

@@ -103,7 +103,7 @@ fn compare_all(
     for place in chosen {
         let comparison = recover::compare(&place, time)?;
         if comparison.objects_then == 0 {
-            empty.push(nothing_then(&place, time));
+            empty.push(no_repository_at(&place, time));
             continue;
         }
         warn_without_versions(context, &place)?;
@@ -146,7 +146,7 @@ fn chosen(args: &Args, context: &Context, choice: &RepositoryChoice) -> Result<V
     Ok(places)
 }
 
-fn nothing_then(place: &Place, time: Timestamp) -> Failure {
+fn no_repository_at(place: &Place, time: Timestamp) -> Failure {
     let (location, time) = (place.client.location(), format::rfc3339(time));
     Failure::new(ErrorKind::NoRepository, format!("{location} held nothing at {time}"))
         .hint("name a later time; times without a zone are those of this machine")

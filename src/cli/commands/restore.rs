@@ -231,7 +231,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     let reading = Reading { repository: &indexed, monitor: &Silent, interrupt, threads: 1 };
     let choose = if args.in_place { choosing::choose_own } else { choosing::choose };
     let snapshot = choose(context, &reading, &args.snapshot.snapshot, &args.filter)?;
-    let (snapshot, begun) = begun::go_on(args, context, &reading, snapshot)?;
+    let (snapshot, begun) = begun::resumed_or_chosen(args, context, &reading, snapshot)?;
     if args.snapshot.path.is_some() {
         let target = args.target.as_ref().map(|target| target.to_string_lossy());
         let place = target.as_ref().map_or(vec!["--in-place"], |target| vec!["--target", target]);

@@ -381,7 +381,7 @@ impl<'c> Assembler<'_, '_, 'c> {
 
     fn push_slot(&mut self, node: u64, listed: &Listed, key: StatKey) -> Slot {
         let trusted = is_settled(self.context.clock.now(), &listed.stat);
-        self.looks.meet(key.ino());
+        self.looks.note_found(key.ino());
         // A node exists until its frame is closed.
         let Some(owner) = self.nodes.get_mut(&node) else { return (node, 0) };
         owner.pending += 1;

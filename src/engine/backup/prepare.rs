@@ -56,8 +56,8 @@ impl Resolved {
     }
 
     /// Excludes lifeboat's own directories, regardless of other rules.
-    pub(super) fn sparing(mut self, own: [PathBuf; 2]) -> Self {
-        self.filter = self.filter.sparing(own);
+    pub(super) fn excluding_own(mut self, own: [PathBuf; 2]) -> Self {
+        self.filter = self.filter.excluding_own(own);
         self
     }
 
@@ -88,7 +88,7 @@ impl Resolved {
 }
 
 /// A remark on a source without contents to back up: a device, pipe or socket, or a link to one.
-fn hollow(path: &Path) -> Option<String> {
+fn contentless_remark(path: &Path) -> Option<String> {
     let kind = std::fs::metadata(path).ok()?.file_type();
     let (what, can_be_read) = if kind.is_block_device() {
         ("a disk", true)
@@ -141,7 +141,7 @@ pub fn prepare(options: &BackupOptions) -> Result<Resolved, BackupError> {
         let path = show(path);
         format!("{path} is a link, and only the link is backed up; write {path}/ to back up its destination")
     };
-    let hollow = found.paths.iter().filter_map(|path| hollow(path));
+    let hollow = found.paths.iter().filter_map(|path| contentless_remark(path));
     Ok(Resolved {
         roots,
         asked: if asked.is_empty() { names.clone() } else { asked },

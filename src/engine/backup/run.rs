@@ -57,7 +57,7 @@ pub fn backup(
     let begun = context.clock.elapsed();
     let started = context.clock.now();
     let state_dir = repository.state_dir();
-    resolved = resolved.sparing([repository.cache_dir(), repository.state_dir()]);
+    resolved = resolved.excluding_own([repository.cache_dir(), repository.state_dir()]);
     let job = job_key(options, &resolved.asked);
     let _lock = lock_job(&state_dir, &job)?;
     let (session, indexed, gone) = repository.begin_session(&options.host, started)?;
@@ -441,7 +441,7 @@ pub fn dry_run(
     for attachment in resolved.contributors.iter().map(|one| one.attachment()) {
         see(&DryRunEntry { path: &attachment.path, action: "attach", reason: None, bytes: 0 });
     }
-    let resolved = resolved.sparing([repository.cache_dir(), repository.state_dir()]);
+    let resolved = resolved.excluding_own([repository.cache_dir(), repository.state_dir()]);
     let notes = Notes::new(context.monitor);
     warn_of_sources(&notes, &resolved);
     let Some(roots) = resolved.roots else {

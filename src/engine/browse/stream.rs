@@ -148,7 +148,7 @@ pub fn run<T: Send>(
         let (replies, answers) = bounded(threads + 2);
         for _ in 0..threads {
             let (work, cancelled) = (work.clone(), &cancelled);
-            scope.spawn(move || work_off(repository, &work, cancelled));
+            scope.spawn(move || decode_jobs(repository, &work, cancelled));
         }
         drop(work);
         let feeder = scope.spawn(move || {
@@ -191,7 +191,7 @@ fn drain<T>(
     Ok(())
 }
 
-fn work_off<T>(repository: &IndexedRepository, work: &Receiver<Job<T>>, cancelled: &AtomicBool) {
+fn decode_jobs<T>(repository: &IndexedRepository, work: &Receiver<Job<T>>, cancelled: &AtomicBool) {
     let mut decompressor = None;
     for job in work {
         let _filled = FillOnDrop(&job.batch.owned);

@@ -39,7 +39,7 @@ pub struct TypedShare {
 }
 
 /// Generates a 128-bit key, as a passphrase, and `total` shares, any `needed` of which recover it.
-pub fn deal(needed: u8, total: u8) -> (SecretText, Vec<SecretText>) {
+pub fn generate_shares(needed: u8, total: u8) -> (SecretText, Vec<SecretText>) {
     let key = Zeroizing::new(random_bytes::<KEY_LEN>());
     let check = check_of(&*key);
     let spell = |share: Share| {
@@ -103,7 +103,7 @@ impl TypedShare {
 
 #[cfg(test)]
 mod tests {
-    use super::{ShareError, TypedShare, combine, deal};
+    use super::{ShareError, TypedShare, combine, generate_shares};
     use crate::base::secret::SecretText;
 
     fn typed(share: &SecretText) -> TypedShare {
@@ -112,7 +112,7 @@ mod tests {
 
     #[test]
     fn any_m_shares_give_the_key_and_fewer_do_not() {
-        let (key, shares) = deal(3, 5);
+        let (key, shares) = generate_shares(3, 5);
         let shares: Vec<TypedShare> = shares.iter().map(typed).collect();
         for left_out in 0..5 {
             let others = |n: usize| (1..=n).map(|step| shares[(left_out + step) % 5].clone()).collect();
@@ -127,7 +127,7 @@ mod tests {
 
     #[test]
     fn a_mistyped_letter_is_noticed_and_spaces_and_capitals_are_not() {
-        let (key, shares) = deal(2, 2);
+        let (key, shares) = generate_shares(2, 2);
         let text = shares[0].expose();
         let (head, tail) = text.split_at(12);
         let loose = TypedShare::parse(&format!(" {} {}\n", head.to_uppercase(), tail.to_uppercase()));
@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn shares_of_two_keys_are_told_apart() {
-        let ((_, ours), (_, theirs)) = (deal(2, 2), deal(2, 2));
+        let ((_, ours), (_, theirs)) = (generate_shares(2, 2), generate_shares(2, 2));
         assert_eq!(combine(&[typed(&ours[0]), typed(&theirs[1])]), Err(ShareError::Mixed));
     }
 }

@@ -121,7 +121,7 @@ impl Filter {
     }
 
     /// Excludes the directories `own`, regardless of other rules.
-    pub fn sparing(mut self, own: impl IntoIterator<Item = PathBuf>) -> Self {
+    pub fn excluding_own(mut self, own: impl IntoIterator<Item = PathBuf>) -> Self {
         self.own.extend(own);
         self
     }
@@ -129,9 +129,9 @@ impl Filter {
     /// The rules for a source with this absolute path.
     pub fn root(&self, source_path: &[u8], source_stat: &Stat) -> DirFilter {
         let below_top = source_path.strip_prefix(b"/").unwrap_or(source_path);
-        let rules = if self.rules.rules.iter().any(|rule| rule.buries(below_top)) {
+        let rules = if self.rules.rules.iter().any(|rule| rule.excludes_subtree(below_top)) {
             // Drop rules such as `/mnt/**` for a source below /mnt, because the user named it explicitly.
-            let others = self.rules.rules.iter().filter(|rule| !rule.buries(below_top));
+            let others = self.rules.rules.iter().filter(|rule| !rule.excludes_subtree(below_top));
             // This should not fail: it is a subset of rules that have already compiled together.
             RuleSet::compile(others.cloned().collect()).map_or_else(|_| self.rules.clone(), Arc::new)
         } else {

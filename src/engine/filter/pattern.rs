@@ -112,7 +112,7 @@ impl Rule {
     }
 
     /// True if this is a `dir/**` exclusion that covers `path`, which is relative to the top.
-    pub fn buries(&self, path: &[u8]) -> bool {
+    pub fn excludes_subtree(&self, path: &[u8]) -> bool {
         !self.re_includes
             && self.text.ends_with("/**")
             && self.glob.compile_matcher().is_match_candidate(&Candidate::from_bytes(path))

@@ -28,11 +28,11 @@ impl RuleSet {
 
     /// The last rule that matches `path`, which is relative to these patterns' base directory.
     pub fn decide(&self, path: &[u8], is_dir: bool) -> Option<&Rule> {
-        self.deciding(path, is_dir).map(|index| &self.rules[index])
+        self.last_match(path, is_dir).map(|index| &self.rules[index])
     }
 
     /// The index of the last rule that matches `path`.
-    pub fn deciding(&self, path: &[u8], is_dir: bool) -> Option<usize> {
+    pub fn last_match(&self, path: &[u8], is_dir: bool) -> Option<usize> {
         if self.rules.is_empty() {
             return None;
         }

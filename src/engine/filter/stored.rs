@@ -26,7 +26,7 @@ impl Patterns {
     /// True if the entry at the absolute snapshot `path` matches. The first `above` bytes of `path` are the
     /// directory being restored, without a trailing slash.
     pub fn matches(&self, path: &[u8], above: usize, is_dir: bool) -> bool {
-        let from = |top: usize| path.get(top + 1..).and_then(|below| self.0.deciding(below, is_dir));
+        let from = |top: usize| path.get(top + 1..).and_then(|below| self.0.last_match(below, is_dir));
         let decisive = if above == 0 { from(0) } else { from(0).max(from(above)) };
         decisive.is_some_and(|index| !self.0.rules[index].re_includes)
     }

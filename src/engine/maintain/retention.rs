@@ -193,7 +193,7 @@ impl<'a> Evaluation<'a> {
         for (period, keep) in &policy.periods {
             judging.by_period(*period, *keep);
         }
-        judging.caution();
+        judging.keep_for_safety();
         judging
     }
 
@@ -261,7 +261,7 @@ impl<'a> Evaluation<'a> {
     }
 
     /// Keeps snapshots for safety, whatever the rules say.
-    fn caution(&mut self) {
+    fn keep_for_safety(&mut self) {
         if self.policy.has_intervals() {
             for at in self.newest_first().take(NEWEST_KEPT) {
                 if self.reasons[at].is_empty() {

@@ -118,7 +118,7 @@ impl SnapshotList {
             Base::Id(digits) => return self.by_id(digits, &candidates, name, &asked()),
             Base::Latest => {
                 let by_date = newest(&|snapshot| !misdated.contains(&snapshot.id)).or(newest(&|_| true));
-                by_date.inspect(|at| bring_slow_ones_forward(&mut candidates, *at))
+                by_date.inspect(|at| reorder_misdated(&mut candidates, *at))
             }
             Base::Time(text) => {
                 let time = moment::parse(text, now)
@@ -361,7 +361,7 @@ fn is_slow(one: &Snapshot, other: &Snapshot) -> bool {
 }
 
 /// Moves snapshots that were made after `newest`, but dated earlier, to the end of `..=newest`.
-fn bring_slow_ones_forward(candidates: &mut [&Snapshot], newest: usize) {
+fn reorder_misdated(candidates: &mut [&Snapshot], newest: usize) {
     let by_date = candidates[newest];
     candidates[..=newest].sort_by_key(|one| one.number().filter(|_| is_slow(one, by_date)));
 }

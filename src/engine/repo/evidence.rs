@@ -228,7 +228,7 @@ pub fn verify(keyring: &Keyring, key: &Key, object: &[u8]) -> Result<(), Evidenc
 }
 
 /// Cuts messages about invalid objects down to a few plus a count: anyone could store thousands.
-pub fn few(mut ignored: Vec<String>, place: &str) -> Vec<String> {
+pub fn summarise_ignored(mut ignored: Vec<String>, place: &str) -> Vec<String> {
     if let Some(more) = ignored.len().checked_sub(LISTED_MAX).filter(|more| *more > 1) {
         ignored.truncate(LISTED_MAX);
         ignored.push(format!("{more} more objects below {place} are not valid either"));
@@ -280,8 +280,8 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::{
-        Audience, EVIDENCE_PREFIX, EvidenceError, New, RUNBOOKS_PREFIX, few, get, key, list, put,
-        require_signer,
+        Audience, EVIDENCE_PREFIX, EvidenceError, New, RUNBOOKS_PREFIX, get, key, list, put, require_signer,
+        summarise_ignored,
     };
     use crate::base::error_kind::ErrorKind;
     use crate::base::limits::RECORD_MAX_BYTES;
@@ -409,7 +409,7 @@ mod tests {
 
     #[test]
     fn a_few_are_told_of_and_the_others_counted() {
-        let ignored = |count: usize| few(vec!["x".to_owned(); count], "evidence/plans/");
+        let ignored = |count: usize| summarise_ignored(vec!["x".to_owned(); count], "evidence/plans/");
         assert_eq!([ignored(0).len(), ignored(3).len(), ignored(4).len(), ignored(9999).len()], [0, 3, 4, 4]);
         assert_eq!(ignored(9999)[3], "9996 more objects below evidence/plans/ are not valid either");
     }

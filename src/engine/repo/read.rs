@@ -153,7 +153,7 @@ impl IndexedRepository {
     }
 
     /// Records that the block at `offset` of `pack` is damaged in all copies.
-    pub fn meet_damage(&self, pack: PackName, offset: u32) {
+    pub fn record_damage(&self, pack: PackName, offset: u32) {
         self.met.lock().unwrap_or_else(PoisonError::into_inner).insert((pack, offset));
     }
 
@@ -275,7 +275,7 @@ impl IndexedRepository {
             }
             None => {
                 if self.is_placed_there(id, location) {
-                    self.meet_damage(location.pack, location.block_offset);
+                    self.record_damage(location.pack, location.block_offset);
                 }
                 let intact = |block: Bytes| of(block).filter(&right);
                 self.salvage(location)

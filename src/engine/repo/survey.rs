@@ -52,13 +52,13 @@ impl Repository {
             || beside(|| damage::load(&self), || self.stored_packs(needs_quorum).map_err(OpenError::Store));
         let (index, (damage, stored)) = beside(|| self.open_index(), rest);
         let (index, stored) = (index?, stored?);
-        Ok(Survey { indexed: self.put_together(index, &stored, doomed, damage).0, stored })
+        Ok(Survey { indexed: self.combine_with_listing(index, &stored, doomed, damage).0, stored })
     }
 
     /// Combines the index with the listing, so that look-ups ignore missing and `excluded` packs. Also
     /// returns the damaged and lost packs. A missing pack is not lost if garbage collection deleted it or
     /// nobody relies on it.
-    fn put_together(
+    fn combine_with_listing(
         self,
         index: Index,
         stored: &HashMap<PackName, u64>,
@@ -124,7 +124,7 @@ impl Repository {
             }
         };
         index.revoke(session.standing().epoch.removed().map(|key| key.0));
-        let (indexed, bad) = self.put_together(index, &stored, &session.standing().excluded, damage);
+        let (indexed, bad) = self.combine_with_listing(index, &stored, &session.standing().excluded, damage);
         Ok((session, indexed, bad))
     }
 

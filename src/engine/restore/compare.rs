@@ -82,7 +82,7 @@ impl Run<'_> {
         };
         let mut reader = Reader { run: self, file: &old, size: stat.size, buffer: Vec::new() };
         let mut found: Vec<Option<Place>> =
-            placements.iter().map(|want| reader.is_at_home(want, holes).then_some(Place::Home)).collect();
+            placements.iter().map(|want| reader.is_in_place(want, holes).then_some(Place::Home)).collect();
         let is_whole = found.iter().all(Option::is_some);
         if is_whole && stat.size == item.size && has_holes(&old, &stat, holes) {
             wanted[first..first + placements.len()]
@@ -100,7 +100,7 @@ impl Run<'_> {
                 };
             }
             self.note_metadata(number, &dir.set_child_attributes(name, &attributes));
-            self.found_right(number);
+            self.count_matching(number);
             return Ok(());
         }
         if !is_whole && holes.is_empty() {
@@ -160,7 +160,7 @@ impl Run<'_> {
         for (want, place) in placements.iter().zip(found) {
             let is_here = match place {
                 None => continue,
-                Some(Place::Home) => reader.is_at_home(want, holes),
+                Some(Place::Home) => reader.is_in_place(want, holes),
                 Some(Place::Moved(offset)) => reader.is_at(want, *offset),
             };
             if !is_here {
@@ -250,7 +250,7 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn is_at_home(&mut self, want: &Placement, holes: &[Hole]) -> bool {
+    fn is_in_place(&mut self, want: &Placement, holes: &[Hole]) -> bool {
         has_chunk(self.run.source, self.file, want, holes, &mut self.buffer)
     }
 

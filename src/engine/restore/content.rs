@@ -97,7 +97,7 @@ impl<'r> Writer<'r> {
 
     fn lose_block(&mut self, schedule: &Schedule, job: &Job, why: &str) {
         let block = &self.run.plan.blocks[job.block as usize];
-        self.run.source.meet_damage(self.run.plan.packs[block.pack as usize].name, block.offset);
+        self.run.source.record_damage(self.run.plan.packs[block.pack as usize].name, block.offset);
         let placements = self.run.plan.items.placements();
         let numbers = &schedule.order[job.order.clone()];
         for group in numbers.chunk_by(|one, two| same_item(placements, *one, *two)) {

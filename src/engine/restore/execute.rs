@@ -83,7 +83,7 @@ impl Run<'_> {
                 fetch::write_all(self, &schedule)?;
             }
         }
-        self.part_from_old_files();
+        self.remove_orphaned_logs();
         self.make_links();
         self.check_stopped()?;
         let verified = self.options.verify.then(|| {

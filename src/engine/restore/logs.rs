@@ -55,7 +55,7 @@ impl Walk<'_> {
     }
 
     /// Skips the logs of databases that will not be restored.
-    pub(super) fn part_logs(&mut self) {
+    pub(super) fn skip_orphaned_logs(&mut self) {
         let items = &self.found.items;
         let mut logs: HashMap<(u32, &[u8]), u32> = HashMap::new();
         for number in 0..items.len() {
@@ -94,7 +94,7 @@ impl Walk<'_> {
 
 impl Run<'_> {
     /// Removes the restored logs of databases that could not be updated.
-    pub(super) fn part_from_old_files(&self) {
+    pub(super) fn remove_orphaned_logs(&self) {
         let (items, mut dirs) = (&self.plan.items, self.dirs());
         for (log, file) in &self.plan.logs {
             if !self.has_failed(*file) || self.has_failed(*log) {

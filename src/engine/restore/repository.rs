@@ -80,8 +80,8 @@ impl Source for RepositorySource<'_> {
         self.repository.plain_from_copies(&row, plain, is_right)
     }
 
-    fn meet_damage(&self, pack: PackName, offset: u32) {
-        self.repository.meet_damage(pack, offset);
+    fn record_damage(&self, pack: PackName, offset: u32) {
+        self.repository.record_damage(pack, offset);
     }
 
     fn chunk(&self, id: &ChunkId) -> Option<Bytes> {

@@ -268,7 +268,7 @@ impl<'a> Run<'a> {
     }
 
     /// Counts a file that was planned for update but already matched.
-    pub fn found_right(&self, number: u32) {
+    pub fn count_matching(&self, number: u32) {
         self.right[number as usize].store(true, Ordering::Relaxed);
         self.counters.unchanged.fetch_add(1, Ordering::Relaxed);
         self.monitor.event(Event::Advance { files: 1, bytes: self.plan.items.content_bytes(number) });

@@ -60,7 +60,7 @@ pub trait Source: Sync {
         None
     }
     /// Records that the block at `offset` of a pack is damaged in all copies, for the next backup.
-    fn meet_damage(&self, _pack: PackName, _offset: u32) {}
+    fn record_damage(&self, _pack: PackName, _offset: u32) {}
     /// Reads one chunk from any location that has it.
     fn chunk(&self, _id: &ChunkId) -> Option<Bytes> {
         None

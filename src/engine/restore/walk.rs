@@ -215,7 +215,7 @@ impl<'a> Walk<'a> {
             }
         }
         self.settle_doubts()?;
-        self.part_logs();
+        self.skip_orphaned_logs();
         self.keep_links();
         self.note_missing();
         self.found.unmatched = self.patterns.unmatched();

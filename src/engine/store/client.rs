@@ -81,7 +81,7 @@ impl Client {
     }
 
     /// Makes the client stop waiting for an unresponsive store shortly after `interrupt` is set.
-    pub fn heeding(mut self, interrupt: &Interrupt) -> Client {
+    pub fn with_interrupt(mut self, interrupt: &Interrupt) -> Client {
         self.patience = GracePeriod { interrupt: interrupt.clone(), is_over: Arc::default() };
         self
     }
@@ -443,7 +443,7 @@ mod tests {
         let plan = FaultPlan::new(1).chance(1.0, Fault::Stall);
         let silent = Arc::new(FaultyStore::new(Arc::new(MemoryStore::new()), plan));
         let interrupt = Interrupt::default();
-        let client = Client::new(silent).unwrap().heeding(&interrupt);
+        let client = Client::new(silent).unwrap().with_interrupt(&interrupt);
         let pending = client.create_in_background(key(), Bytes::from_static(b"a"));
         interrupt.set();
         let begun = Instant::now();

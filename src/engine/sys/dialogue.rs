@@ -85,7 +85,7 @@ impl Dialogue {
         };
         match stdin.write_all(text.as_bytes()).and_then(|()| stdin.flush()) {
             // The program has exited. Report its standard error rather than the broken pipe.
-            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Err(self.untimely_end()),
+            Err(error) if error.kind() == io::ErrorKind::BrokenPipe => Err(self.ended_early()),
             other => other,
         }
     }
@@ -115,7 +115,7 @@ impl Dialogue {
             let read = self.stdout.read(&mut self.buffer[searched..]);
             self.buffer.truncate(searched + *read.as_ref().unwrap_or(&0));
             if read? == 0 {
-                return Err(self.untimely_end());
+                return Err(self.ended_early());
             }
         }
     }
@@ -127,7 +127,7 @@ impl Dialogue {
     }
 
     /// The tail of standard error; complete once standard output has been read to the end.
-    pub fn last_words(&mut self) -> String {
+    pub fn stderr_end(&mut self) -> String {
         self.tail.take().map(Kept::text).unwrap_or_default()
     }
 
@@ -145,7 +145,7 @@ impl Dialogue {
         }
     }
 
-    fn untimely_end(&mut self) -> io::Error {
+    fn ended_early(&mut self) -> io::Error {
         match self.end() {
             Ok(()) => self.failure("ended too early"),
             Err(error) => error,
@@ -153,10 +153,10 @@ impl Dialogue {
     }
 
     fn failure(&mut self, what: &str) -> io::Error {
-        let last_words = self.last_words();
-        io::Error::other(match last_words.trim() {
+        let stderr = self.stderr_end();
+        io::Error::other(match stderr.trim() {
             "" => format!("{} {what}", self.program),
-            last_words => format!("{} {what}: {last_words}", self.program),
+            stderr => format!("{} {what}: {stderr}", self.program),
         })
     }
 

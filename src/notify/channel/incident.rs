@@ -43,7 +43,7 @@ pub fn pagerduty(
     let mut body = json!({
         "routing_key": key.expose(),
         "event_action": action,
-        "dedup_key": message.matter(PAGERDUTY_KEY_MAX_BYTES),
+        "dedup_key": message.problem_key(PAGERDUTY_KEY_MAX_BYTES),
     });
     if action == "trigger" {
         body["payload"] = json!({
@@ -77,7 +77,7 @@ pub fn opsgenie(
 ) -> Result<Verdict, Verdict> {
     let (base, key) = (attempt.base(url)?, attempt.secret(key)?);
     let event = message.event;
-    let alias = message.matter(OPSGENIE_ALIAS_MAX_BYTES);
+    let alias = message.problem_key(OPSGENIE_ALIAS_MAX_BYTES);
     let on_alert = |verb: &str| format!("{base}/v2/alerts/{}/{verb}?identifierType=alias", percent(&alias));
     let by =
         json!({ "source": event.host, "user": "lifeboat", "note": cut_chars(&message.words.title, 1000) });

@@ -91,7 +91,7 @@ pub struct EventDocument<'a> {
 
 impl Message<'_> {
     /// The problem's key, limited to `max_bytes`. A longer key is truncated and suffixed with its hash.
-    pub fn matter(&self, max_bytes: usize) -> String {
+    pub fn problem_key(&self, max_bytes: usize) -> String {
         let key = &self.event.key;
         if key.len() <= max_bytes {
             return key.clone();

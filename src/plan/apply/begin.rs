@@ -18,7 +18,7 @@ pub fn done_before(context: &Context<'_>, journal: &Path) -> Result<Option<RunRe
     if record.outcome != Outcome::Unfinished && journal.exists() {
         let left = log::open(journal, id)?.1.filter(|past| past.is_over && past.run == record.run);
         if left.is_some() {
-            log::put_away(journal, &record.run)?;
+            log::archive_journal(journal, &record.run)?;
             keep::end(context.state_dir, id)?;
         }
     }

@@ -49,7 +49,7 @@ pub fn give_up(state_dir: &Path, id: &str) -> Result<(), PlanError> {
         return Ok(());
     }
     match log::open(&path, id)?.1 {
-        Some(past) => drop(log::put_away(&path, &past.run)?),
+        Some(past) => drop(log::archive_journal(&path, &past.run)?),
         None => remove_if_present(&path).map_err(PlanError::Journal)?,
     }
     keep::end(state_dir, id)

@@ -140,7 +140,7 @@ pub fn expect_unused(place: &Place, root: &str, holds: &[PathBuf]) -> Result<(),
     };
     // A plan may be read on a machine other than its target.
     let Ok(disk) = find(identity) else { return Ok(()) };
-    let users: Vec<String> = disk.users().into_iter().filter(|user| is_stranger(user, root)).collect();
+    let users: Vec<String> = disk.users().into_iter().filter(|user| is_foreign_use(user, root)).collect();
     let why = match holder_of(&disk.name, holds) {
         Some(holder) => format!("it holds {holder}"),
         None if users.is_empty() => return Ok(()),
@@ -183,7 +183,7 @@ fn is_still(
 
 /// Whether a use of a disk is not this run's own: a mount outside `root`, or swap. Arrays and volumes are not
 /// counted, because there is no way to tell who set them up.
-fn is_stranger(user: &str, root: &str) -> bool {
+fn is_foreign_use(user: &str, root: &str) -> bool {
     let is_own = |at: &str| Path::new(at).starts_with(root) || at.starts_with(SCRATCH);
     match user.strip_prefix("mounted at ") {
         Some(at) => !is_own(at),
@@ -241,7 +241,7 @@ fn device(
     // This run's own mounts and open devices do not count as use by others.
     let mut users = disk.users();
     if begun.is_some() {
-        users.retain(|user| is_stranger(user, &content.target.root));
+        users.retain(|user| is_foreign_use(user, &content.target.root));
     }
     if !users.is_empty() || begun.is_none() && !disk.is_free().map_err(PlanError::Look)? {
         let users = if users.is_empty() { "it is in use".to_owned() } else { users.join(", ") };
@@ -282,7 +282,7 @@ fn image(
     }
     // As with a real disk, somebody may have mounted the image since, through any loop device.
     let mut users: Vec<String> = attached.iter().flat_map(|disk| disk.users()).collect();
-    users.retain(|user| is_stranger(user, root));
+    users.retain(|user| is_foreign_use(user, root));
     if !users.is_empty() {
         return Err(refuse(format!("{}: unmount or stop it first", users.join(", "))));
     }
@@ -421,10 +421,10 @@ mod tests {
         for own in
             ["mounted at /mnt/new", "mounted at /mnt/new/boot", "mounted at /run/lifeboat-b.x", "part of md0"]
         {
-            assert!(!is_stranger(own, "/mnt/new"), "{own}");
+            assert!(!is_foreign_use(own, "/mnt/new"), "{own}");
         }
         for other in ["mounted at /mnt/newer", "mounted at /home", "swap on /dev/sdb2"] {
-            assert!(is_stranger(other, "/mnt/new"), "{other}");
+            assert!(is_foreign_use(other, "/mnt/new"), "{other}");
         }
     }
 

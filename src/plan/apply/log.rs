@@ -216,7 +216,7 @@ pub fn note(journal: &Mutex<Journal>, clock: &dyn Clock, line: &Line) -> Result<
 }
 
 /// Archives the journal at `from` alongside the journals of past runs.
-pub fn put_away(from: &Path, run: &str) -> Result<PathBuf, PlanError> {
+pub fn archive_journal(from: &Path, run: &str) -> Result<PathBuf, PlanError> {
     let directory = from.parent().unwrap_or(Path::new(".")).to_owned();
     let to = directory.join(format!("run-{run}.journal"));
     std::fs::rename(from, &to).map_err(|error| PlanError::Journal(SysError::at("put away", from, error)))?;

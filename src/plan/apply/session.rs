@@ -70,7 +70,7 @@ impl<'a> Session<'a> {
         }
         if context.options.restart && path.exists() {
             let run = log::open(&path, id)?.1.map_or_else(|| run_id(context), |past| past.run);
-            log::put_away(&path, &run)?;
+            log::archive_journal(&path, &run)?;
             keep::end(context.state_dir, id)?;
         }
         // A run that stopped before its first step changed nothing, so all preconditions must still hold.
@@ -375,7 +375,7 @@ impl<'a> Session<'a> {
         self.sign(&mut record)?;
         record.write(state_dir)?;
         if is_over {
-            log::put_away(&self.path, &record.run)?;
+            log::archive_journal(&self.path, &record.run)?;
             keep::end(state_dir, &self.context.plan.id)?;
             keep::prune_runs(state_dir, &record.name)?;
         }

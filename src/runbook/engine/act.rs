@@ -311,7 +311,7 @@ impl Engine<'_> {
         };
         let is_waiting =
             self.log.with(|state| state.steps.get(path).is_some_and(|known| known.asked.is_some()));
-        if let Some(done) = self.pose(step, path, values)? {
+        if let Some(done) = self.record_question(step, path, values)? {
             return Ok(done);
         }
         // After a crash the message is submitted again, but the outbox deduplicates it by id.

@@ -41,7 +41,7 @@ impl<'a> Log<'a> {
         inner.journal.append(time, &record)?;
         let entry = Entry { time, record };
         inner.state.apply(&entry);
-        self.watcher.saw(&entry, &inner.state);
+        self.watcher.on_entry(&entry, &inner.state);
         drop(inner);
         self.changed.notify_all();
         Ok(())

@@ -26,7 +26,7 @@ impl Engine<'_> {
         (values, is_unheard): (&Value, bool),
     ) -> Result<Done, RunbookError> {
         let Some(asking) = step.action.asks() else { return Ok(Done::failed_for_good("it asks nobody")) };
-        if let Some(done) = self.pose(step, path, values)? {
+        if let Some(done) = self.record_question(step, path, values)? {
             return Ok(done);
         }
         self.call(step, path, asking, values);
@@ -73,7 +73,12 @@ impl Engine<'_> {
 
     /// Records the question of `step`, unless already recorded. Answers are valid only after this, so call it
     /// before sending any message with a link. Returns the step's failure if the question cannot be rendered.
-    pub fn pose(&self, step: &Step, path: &str, values: &Value) -> Result<Option<Done>, RunbookError> {
+    pub fn record_question(
+        &self,
+        step: &Step,
+        path: &str,
+        values: &Value,
+    ) -> Result<Option<Done>, RunbookError> {
         let Some(asking) = step.action.asks().filter(|_| self.asked(path).is_none()) else { return Ok(None) };
         match ask(step, asking, values) {
             Ok(ask) => self.log.write(Record::Asked { step: path.to_owned(), ask })?,

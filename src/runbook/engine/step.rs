@@ -44,7 +44,7 @@ impl Engine<'_> {
             Some(Progress::Ended(StepEnd::Failed)) if retries => {
                 match self.log.with(|state| state.decisions.get(&path).cloned()) {
                     Some(told) if told.deed == OperatorAction::Done => {
-                        return self.take_for_done(&path, "a person", Some(&told));
+                        return self.mark_done(&path, "a person", Some(&told));
                     }
                     _ => attempts = 0,
                 }
@@ -170,7 +170,7 @@ impl Engine<'_> {
     }
 
     /// Marks a step as done, on the word of a person or its check. A person may supply the output.
-    fn take_for_done(&self, path: &str, how: &str, told: Option<&Answer>) -> Result<Flow, RunbookError> {
+    fn mark_done(&self, path: &str, how: &str, told: Option<&Answer>) -> Result<Flow, RunbookError> {
         self.log.write(Record::Settled { step: path.to_owned(), done: true, how: how.to_owned() })?;
         self.log.write(Record::Ended {
             step: path.to_owned(),
@@ -200,7 +200,7 @@ impl Engine<'_> {
         };
         match self.log.with(|state| state.decisions.get(path).cloned()) {
             Some(told) if told.deed == OperatorAction::Done => {
-                self.take_for_done(path, "a person", Some(&told))?;
+                self.mark_done(path, "a person", Some(&told))?;
                 return Ok(Settled::Done);
             }
             Some(_) => {
@@ -214,7 +214,7 @@ impl Engine<'_> {
         // A step is never started while its earlier processes are still running, whatever the check says.
         match checked {
             Some(Ok(Ok(()))) => {
-                self.take_for_done(path, "its check", None)?;
+                self.mark_done(path, "its check", None)?;
                 return Ok(Settled::Done);
             }
             Some(Ok(Err(Unmet::False(_)))) if alive.is_empty() => {

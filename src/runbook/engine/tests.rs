@@ -33,7 +33,7 @@ const HEAD: &str = "schema = \"lifeboat.runbook/1\"\ntitle = \"t\"\n";
 struct Blind;
 
 impl Watcher for Blind {
-    fn saw(&self, _entry: &Entry, _state: &RunState) {}
+    fn on_entry(&self, _entry: &Entry, _state: &RunState) {}
 
     fn note(&self, _text: &str) {}
 }
@@ -71,7 +71,7 @@ struct Crashing {
 }
 
 impl Watcher for Crashing {
-    fn saw(&self, _entry: &Entry, _state: &RunState) {
+    fn on_entry(&self, _entry: &Entry, _state: &RunState) {
         if self.seen.fetch_add(1, Ordering::SeqCst) + 1 == self.at {
             panic!("a crash, as the test wants it");
         }

@@ -31,8 +31,8 @@ pub fn lint(name: &str, source: &str, context: &Context) -> (Runbook, Vec<Mistak
     findings.extend(names::check(&runbook));
     findings.extend(secrets::check(&runbook, source));
     for step in &steps {
-        findings.extend(sense(step, context));
-        findings.extend(strangers(&runbook, step, context));
+        findings.extend(check_step(step, context));
+        findings.extend(unknown_recipients(&runbook, step, context));
     }
     findings.extend(nested(&runbook, context));
     let mut findings = in_order(source, findings);
@@ -116,7 +116,7 @@ fn cycles(runbook: &Runbook) -> Vec<Mistake> {
     findings
 }
 
-fn sense(step: &Step, context: &Context) -> Vec<Mistake> {
+fn check_step(step: &Step, context: &Context) -> Vec<Mistake> {
     let mut findings = Vec::new();
     let mut say = |finding| findings.push(finding);
     let here = || step.span.clone();
@@ -162,13 +162,13 @@ fn sense(step: &Step, context: &Context) -> Vec<Mistake> {
         _ => {}
     }
     for program in names::programs(step) {
-        findings.extend(pasting(step, &program.what));
+        findings.extend(misplaced_templates(step, &program.what));
     }
     findings
 }
 
 /// Finds recipients of `step` that are not in the configuration, assuming default inputs.
-fn strangers(runbook: &Runbook, step: &Step, context: &Context) -> Vec<Mistake> {
+fn unknown_recipients(runbook: &Runbook, step: &Step, context: &Context) -> Vec<Mistake> {
     let Some(known) = &context.recipients else { return Vec::new() };
     let defaults =
         runbook.inputs.iter().filter_map(|one| Some((one.name.clone(), one.value.default.clone()?)));
@@ -185,7 +185,7 @@ fn strangers(runbook: &Runbook, step: &Step, context: &Context) -> Vec<Mistake> 
 }
 
 /// Finds templates in shell commands, which would risk injection, or in scripts, which never expand them.
-fn pasting(step: &Step, what: &Executable) -> Option<Mistake> {
+fn misplaced_templates(step: &Step, what: &Executable) -> Option<Mistake> {
     let advice =
         "variables: scripts see inputs as \"$INPUT_NAME\", variables as \"$VAR_NAME\", and `environment`";
     match what {

@@ -37,7 +37,7 @@ const ADVICE: &str =
     "[secrets.NAME] with file, variable, command or credential, and { secret = \"NAME\" } here";
 
 /// Whether `name` suggests that its value is a secret.
-fn sounds_secret(name: &str) -> bool {
+fn is_secret_name(name: &str) -> bool {
     let name = name.to_lowercase().replace('-', "_");
     WORDS.iter().any(|word| name.contains(word))
 }
@@ -50,7 +50,7 @@ pub fn check(runbook: &Runbook, source: &str) -> Vec<Mistake> {
     for step in runbook.all_steps() {
         for setting in settings(step) {
             if let Setting::Text(text) = &setting.value
-                && sounds_secret(&setting.name)
+                && is_secret_name(&setting.name)
                 && text.is_plain()
                 && !text.text.is_empty()
             {
@@ -59,14 +59,14 @@ pub fn check(runbook: &Runbook, source: &str) -> Vec<Mistake> {
             }
         }
     }
-    for variable in runbook.variables.iter().filter(|variable| sounds_secret(&variable.name)) {
+    for variable in runbook.variables.iter().filter(|variable| is_secret_name(&variable.name)) {
         let message = format!(
             "the variable {} looks like a secret, and variables are written into the journal",
             variable.name
         );
         findings.push(Mistake::at(variable.span.clone(), message).expected(ADVICE));
     }
-    for input in runbook.inputs.iter().filter(|input| sounds_secret(&input.name)) {
+    for input in runbook.inputs.iter().filter(|input| is_secret_name(&input.name)) {
         let message =
             format!("the input {} looks like a secret, and inputs are written into the journal", input.name);
         findings.push(Mistake::at(input.span.clone(), message).expected(ADVICE));

@@ -75,7 +75,7 @@ impl Source {
         let invocation = with_secrets(server, server.invocation("pg_basebackup", arguments));
         let mut output = self.listen(invocation)?;
         sink.put(file(FILE, "cluster", "cluster"), &mut output).map_err(fault(FILE))?;
-        into.position = position(&output.last_words());
+        into.position = position(&output.stderr_end());
         if into.position.is_none() {
             sink.warn(&format!("database {}: pg_basebackup did not report its WAL position", self.spec.name));
         }

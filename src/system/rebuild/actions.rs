@@ -16,7 +16,7 @@ pub(super) fn made(
 }
 
 /// A volatile action that activates what `made` created, and is released at the end of the run.
-pub(super) fn brought_up(id: String, title: String, made: &Action, commands: Vec<CommandLine>) -> Action {
+pub(super) fn activation(id: String, title: String, made: &Action, commands: Vec<CommandLine>) -> Action {
     let needs = vec![made.id.clone()];
     Action { volatile: true, needs, ..Action::new(id, title, Stage::Disks, commands) }
 }

@@ -253,7 +253,7 @@ fn btrfs_devices<'a>(stack: &'a Stack<'_>, fs: &'a FileSystem) -> impl Iterator<
 fn members(stack: &Stack<'_>, first: &Device, fs: &FileSystem) -> Result<Vec<String>, RebuildError> {
     let mut nodes = vec![stack.node(first)];
     for device in btrfs_devices(stack, fs).filter(|device| device.key != first.key) {
-        if !stack.comes_back(&device.key) {
+        if !stack.is_rebuilt(&device.key) {
             let disk = stack.storage().disks_below(&device.key).join(", ");
             return Err(RebuildError::Unmapped { what: format!("a part of {}", stack.title(first)), disk });
         }
@@ -318,7 +318,7 @@ fn mounts(stack: &Stack<'_>, made: &BTreeMap<&str, String>, rebuild: &mut Rebuil
     let mut above: Vec<(&str, String)> = Vec::new();
     // Sorting by path puts each mount point after its parent.
     for (target, (key, subvolume)) in wanted {
-        let Some(device) = storage.device(key).filter(|_| stack.comes_back(key)) else { continue };
+        let Some(device) = storage.device(key).filter(|_| stack.is_rebuilt(key)) else { continue };
         let Some(Content::FileSystem(fs)) = &device.content else { continue };
         let mut action = mount(stack, device, fs, target, subvolume.as_deref());
         let maker = made

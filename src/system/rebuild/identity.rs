@@ -68,7 +68,7 @@ fn tables(stack: &Stack<'_>, add: &mut impl FnMut(&str, &str, Operation)) {
         let mut gone = BTreeSet::new();
         for (source, key) in entries {
             let Some(key) = key else { continue };
-            match (stack.comes_back(key), uuid_of(stack, key)) {
+            match (stack.is_rebuilt(key), uuid_of(stack, key)) {
                 (false, _) => drop(gone.insert(source.to_owned())),
                 (true, Some(uuid)) if names_hardware(source) => {
                     values.insert(source.to_owned(), format!("UUID={uuid}"));

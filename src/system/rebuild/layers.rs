@@ -6,7 +6,7 @@ use crate::system::action::{Action, Check, CommandLine, Stdin};
 use crate::system::model::DIRECTORY;
 use crate::system::model::storage::content::{Content, Luks};
 use crate::system::model::storage::{Device, DeviceKind, Opened, Raid};
-use crate::system::rebuild::actions::{brought_up, made, ours};
+use crate::system::rebuild::actions::{activation, made, ours};
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::lvm;
 use crate::system::rebuild::request::Rebuild;
@@ -90,7 +90,7 @@ fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2],
     let mut slots = vec!["missing".to_owned(); raid.devices as usize];
     let mut spares = Vec::new();
     for (place, key) in device.parents.iter().enumerate() {
-        let Some(member) = stack.storage().device(key).filter(|_| stack.comes_back(key)) else { continue };
+        let Some(member) = stack.storage().device(key).filter(|_| stack.is_rebuilt(key)) else { continue };
         needs.push(stack.ready(key));
         let role = raid.members.iter().find(|member| member.device == *key).map(|member| member.role);
         match role.unwrap_or(Some(place as u32)).and_then(|role| slots.get_mut(role as usize)) {
@@ -119,7 +119,7 @@ fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2],
     let assemble = Action {
         check: Some(exists),
         release: vec![ours(ASSEMBLED, "mdadm --stop \"$0\"", &own)],
-        ..brought_up(id, title, &create, vec![CommandLine::new(assemble)])
+        ..activation(id, title, &create, vec![CommandLine::new(assemble)])
     };
     Ok([create, assemble])
 }
@@ -167,7 +167,7 @@ fn container(
     let open = Action {
         check: Some(Check::Succeeds(ours(OPENED, "", &[name, &node]))),
         release: vec![ours(OPENED, "cryptsetup close \"$0\"", &[name, &node])],
-        ..brought_up(id, title, &create, vec![open])
+        ..activation(id, title, &create, vec![open])
     };
     [create, open]
 }

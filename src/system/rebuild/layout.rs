@@ -25,7 +25,7 @@ impl Stack<'_> {
     /// Places the partitions, and computes the new size of every device.
     pub fn measure(&mut self) -> Result<(), RebuildError> {
         for device in &self.storage().devices {
-            if !self.comes_back(&device.key) {
+            if !self.is_rebuilt(&device.key) {
                 continue;
             }
             let size = match &device.kind {

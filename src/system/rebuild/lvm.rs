@@ -7,7 +7,7 @@
 use crate::system::action::{Action, Check, CommandLine};
 use crate::system::model::storage::content::{Content, PhysicalVolume, VolumeGroup};
 use crate::system::model::storage::{Device, DeviceKind, LogicalVolume};
-use crate::system::rebuild::actions::{brought_up, made, ours};
+use crate::system::rebuild::actions::{activation, made, ours};
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::stack::Stack;
 
@@ -73,7 +73,7 @@ pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, Rebuil
     let activate = Action {
         check: Some(Check::Succeeds(check)),
         release: vec![ours(ON_TARGETS, "vgchange --activate n \"$0\"", &own)],
-        ..brought_up(id, title, &create, commands)
+        ..activation(id, title, &create, commands)
     };
     Ok(vec![create, activate])
 }

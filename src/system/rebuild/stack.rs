@@ -62,11 +62,11 @@ impl<'a> Stack<'a> {
 
     /// The devices that are rebuilt, parents first.
     pub fn devices(&self) -> impl Iterator<Item = &'a Device> + '_ {
-        self.storage().devices.iter().filter(|device| self.comes_back(&device.key))
+        self.storage().devices.iter().filter(|device| self.is_rebuilt(&device.key))
     }
 
     /// True if the device `key` is rebuilt.
-    pub fn comes_back(&self, key: &str) -> bool {
+    pub fn is_rebuilt(&self, key: &str) -> bool {
         self.kept.contains(key)
     }
 
@@ -191,7 +191,7 @@ impl<'a> Stack<'a> {
     /// Selects the devices to rebuild: those entirely on mapped disks, plus arrays that can run degraded.
     fn keep(&mut self, warnings: &mut Vec<String>) {
         for device in &self.storage().devices {
-            let kept = device.parents.iter().filter(|parent| self.comes_back(parent)).count();
+            let kept = device.parents.iter().filter(|parent| self.is_rebuilt(parent)).count();
             let all = device.parents.len();
             let comes_back = match &device.kind {
                 _ if self.mapping.contains_key(device.key.as_str()) => true,
@@ -249,7 +249,7 @@ impl<'a> Stack<'a> {
         }
         for device in &self.storage().devices {
             let Some(target) = self.mounted_at(&device.key) else { continue };
-            if self.comes_back(&device.key) {
+            if self.is_rebuilt(&device.key) {
                 continue;
             }
             let disk = self.storage().disks_below(&device.key).join(", ");

@@ -96,7 +96,7 @@ pub fn change(root: &Path) -> io::Result<()> {
 }
 
 /// Destroys data: deletes, overwrites and corrupts files.
-pub fn ruin(root: &Path) -> io::Result<()> {
+pub fn damage_files(root: &Path) -> io::Result<()> {
     fs::remove_dir_all(root.join("letters"))?;
     for file in 0..FILES / 2 {
         let path = root.join(format!("accounts/{}-{file:02}.txt", WORDS[file % WORDS.len()]));

@@ -14,7 +14,7 @@ use crate::cli::kits::{Archive, FILE_MAX_BYTES, PASSPHRASE, Sharing};
 use crate::cli::opening::{prompts, read_passphrase};
 use crate::cli::secrets::{PassphraseSource, ask_new, decode_line};
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
-use crate::crypto::shares::{ShareError, TypedShare, combine, deal};
+use crate::crypto::shares::{ShareError, TypedShare, combine, generate_shares};
 use crate::repo::certificate::ANY_HOST;
 use crate::repo::open::Repository;
 use crate::repo::slots::{NewSlot, create_slot, list_slots, remove_slot};
@@ -48,11 +48,11 @@ impl KitKey {
     ) -> Result<Self, Failure> {
         let new = |passphrase: SecretText| Self::add(passphrase, repository);
         if let Some(sharing) = args.shares {
-            let (passphrase, shares) = deal(sharing.needed, sharing.total);
+            let (passphrase, shares) = generate_shares(sharing.needed, sharing.total);
             return Ok(Self { sharing: Some(sharing), shares, ..new(passphrase)? });
         }
         if args.key_inside {
-            return Ok(Self { is_inside: true, ..new(deal(2, 2).0)? });
+            return Ok(Self { is_inside: true, ..new(generate_shares(2, 2).0)? });
         }
         if let Some(passphrase) = args.passphrase.read()? {
             return new(passphrase);
@@ -206,7 +206,7 @@ mod tests {
 
     #[test]
     fn one_line_of_a_share_is_called_incomplete_and_a_whole_one_mistyped() {
-        let shares = deal(2, 2).1;
+        let shares = generate_shares(2, 2).1;
         let share = shares[0].expose();
         assert!(why_not(&share[..26], &ShareError::Mistyped).contains("incomplete"));
         assert!(why_not(share, &ShareError::Mistyped).contains("mistyped"));

@@ -16,7 +16,7 @@ use crate::plan::apply::directory;
 use crate::plan::apply::record::{self, RunRecord, read_one};
 use crate::plan::error::PlanError;
 use crate::plan::evidence;
-use crate::repo::evidence::{EVIDENCE_PREFIX, few};
+use crate::repo::evidence::{EVIDENCE_PREFIX, summarise_ignored};
 use crate::repo::open::Repository;
 use crate::text::table::Table;
 use crate::text::{escape, format};
@@ -102,7 +102,7 @@ fn signed(repository: &Repository, context: &Context) -> Result<Vec<RunRecord>, 
         records.extend(last.found.map(|found| found.record.body.record));
         ignored.extend(last.ignored);
     }
-    for what in few(ignored, EVIDENCE_PREFIX) {
+    for what in summarise_ignored(ignored, EVIDENCE_PREFIX) {
         context.output.warn(&format!("warning: {}", escape::text(&what)));
     }
     Ok(records)

@@ -242,7 +242,8 @@ fn advise(
             .output
             .note(&format!("to replace a database by its backup, and LOSE what it has now:{commands}"));
     }
-    let commands: String = drill.rehearsals.iter().filter_map(aside).map(complete).collect();
+    let commands: String =
+        drill.rehearsals.iter().filter_map(restore_elsewhere_command).map(complete).collect();
     if !commands.is_empty() {
         let what = "to get the paths that the system has kept, and copy your own files from them";
         context.output.note(&format!("{what}:{commands}"));
@@ -254,7 +255,7 @@ fn advise(
 }
 
 /// The command that restores what the target's system has kept into another directory, on a new line.
-fn aside(job: &Rehearsal) -> Option<String> {
+fn restore_elsewhere_command(job: &Rehearsal) -> Option<String> {
     let id = job.snapshots.first().filter(|_| !job.not_restored.is_empty())?.id.short();
     let include = |path: &String| format!(" --include {}", shell(&literal_pattern(path)));
     let paths: String = job.not_restored.iter().map(include).collect();

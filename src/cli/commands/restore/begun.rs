@@ -25,7 +25,7 @@ pub type Begun = Vec<(SnapshotId, PathBuf)>;
 
 /// The snapshot to restore: `chosen`, or an earlier snapshot of the same job whose restore was interrupted.
 /// Also returns any other interrupted restores.
-pub fn go_on(
+pub fn resumed_or_chosen(
     args: &Args,
     context: &Context,
     reading: &Reading<'_>,

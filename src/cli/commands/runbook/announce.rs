@@ -34,7 +34,7 @@ pub fn activity(context: &Context, state: &RunState) -> Activity {
 
 /// Re-raises the alert of a run that halted on another host, under the same key, so that the end of the run
 /// resolves both.
-pub fn goes_on(context: &Context, activity: &Activity, state: &RunState) {
+pub fn raise_again(context: &Context, activity: &Activity, state: &RunState) {
     let Some((step, why)) = &state.halted else { return };
     let is_told = EventSender::open(context, activity)
         .and_then(|sender| sender.map_or(Ok(true), |sender| sender.is_open(activity)));

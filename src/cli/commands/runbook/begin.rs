@@ -136,7 +136,7 @@ pub fn go(
     let services = CliServices::open(context, runs)?;
     let activity = announce::activity(context, &state);
     notifying::begun(context, &activity);
-    announce::goes_on(context, &activity, &state);
+    announce::raise_again(context, &activity, &state);
     let mut announcer = Announcer::begin(context, &activity, &state)?;
     let view = View::begin(&context.output, &state);
     let journal_sync = archive
@@ -152,7 +152,7 @@ pub fn go(
     };
     let over = AtomicBool::new(false);
     let result = thread::scope(|threads| {
-        threads.spawn(|| attend(&services, &view, &over, &runs.inbox(&run), announcer.as_mut()));
+        threads.spawn(|| exchange_messages(&services, &view, &over, &runs.inbox(&run), announcer.as_mut()));
         threads.spawn(|| view.tick(&over));
         let copying =
             journal_sync.map(|journal_sync| threads.spawn(|| copy(journal_sync, &view, interrupt, &over)));
@@ -185,7 +185,7 @@ pub fn go(
 }
 
 /// Sends messages and receives acknowledgements until the run is over.
-fn attend(
+fn exchange_messages(
     services: &CliServices,
     view: &View,
     over: &AtomicBool,
@@ -202,7 +202,7 @@ fn attend(
         let state = view.state();
         let told = announcer.as_mut().map_or(Ok(()), |announcer| announcer.look(&state));
         let undelivered = told.err().map(|failure| failure.message().to_owned());
-        for problem in undelivered.into_iter().chain(services.attend(inbox, &state)) {
+        for problem in undelivered.into_iter().chain(services.exchange_messages(inbox, &state)) {
             if known.insert(problem.clone()) {
                 view.note(&format!("not notified: {problem}"));
             }

@@ -127,7 +127,7 @@ impl CliServices {
     }
 
     /// Expands the groups in `names`, so that each member gets their own message and links.
-    fn everybody(&self, notifications: &Notifications, names: &[String]) -> Vec<String> {
+    fn expand_groups(&self, notifications: &Notifications, names: &[String]) -> Vec<String> {
         let mut everybody = Vec::new();
         for name in names {
             match notifications.directory.find(name) {
@@ -226,7 +226,7 @@ impl CliServices {
     }
 
     /// Sends due messages; passes acknowledgements from channels to the run, and from the run to channels.
-    pub fn attend(&self, inbox: &std::path::Path, state: &RunState) -> Vec<String> {
+    pub fn exchange_messages(&self, inbox: &std::path::Path, state: &RunState) -> Vec<String> {
         let Some(notifications) = &self.notifications else { return Vec::new() };
         let Ok(notifier) = notifications.notifier() else { return Vec::new() };
         let troubles = match notifier.run(DELIVERY_LIMIT) {
@@ -392,7 +392,7 @@ impl Services for CliServices {
                         lifeboat.toml(5))"
                 .into());
         };
-        let everybody = self.everybody(notifications, &message.to);
+        let everybody = self.expand_groups(notifications, &message.to);
         let (mut sent, mut told, mut failures) = (Vec::new(), Vec::new(), Vec::new());
         for who in &everybody {
             match self.send(notifications, message, who) {

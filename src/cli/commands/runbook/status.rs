@@ -226,7 +226,7 @@ fn follow(run: &str, mut read: Read, runs: &Runs, context: &Context, view: &View
 
 fn show_entry(run: &str, entry: &Entry, state: &RunState, context: &Context, view: &View) -> CommandResult {
     if view.is_live() {
-        view.saw(entry, state);
+        view.on_entry(entry, state);
         return Ok(Outcome::Done);
     }
     let text = if context.output.json {

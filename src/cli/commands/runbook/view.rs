@@ -198,7 +198,7 @@ fn elapsed(since: Timestamp, now: Timestamp) -> String {
 }
 
 impl Watcher for View {
-    fn saw(&self, entry: &Entry, state: &RunState) {
+    fn on_entry(&self, entry: &Entry, state: &RunState) {
         *self.state.lock().unwrap_or_else(PoisonError::into_inner) = state.clone();
         if self.output.json {
             let event = object! {

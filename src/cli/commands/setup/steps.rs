@@ -37,7 +37,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     let records = Records::open(&state);
     let is_new = |job: &&String| records.load("backup", job).is_none_or(|record| record.done.is_none());
     let mut steps = match answers {
-        Some(answers) => foundation(&answers.url, Some(&answers.key), context)?,
+        Some(answers) => repository_steps(&answers.url, Some(&answers.key), context)?,
         None => {
             // Create repositories only before the first backup. Later, a missing repository was lost or is
             // not mounted, and creating a new one would hide that.
@@ -120,11 +120,11 @@ fn configured(name: &str, repository: &RepositorySettings, context: &Context) ->
             "add `identity_file = \"/etc/lifeboat/lifeboat.key\"` there: `lifeboat setup` makes that file",
         ));
     }
-    foundation(name, key.as_ref(), context)
+    repository_steps(name, key.as_ref(), context)
 }
 
 /// The steps that create `key` and the repository at `url`. Without `key`, the configured key is used.
-fn foundation(url: &str, key: Option<&OwnKey>, context: &Context) -> Result<Vec<Step>, Failure> {
+fn repository_steps(url: &str, key: Option<&OwnKey>, context: &Context) -> Result<Vec<Step>, Failure> {
     let no_key = key.map(OwnKey::path).filter(|path| !path.exists());
     let has_repository = has_repository(url, context)?;
     if no_key.is_some() && has_repository {

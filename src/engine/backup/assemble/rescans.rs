@@ -95,7 +95,7 @@ impl Rescans {
     }
 
     /// Notes that the file `ino` was found, under whatever name.
-    pub(super) fn meet(&mut self, ino: u64) {
+    pub(super) fn note_found(&mut self, ino: u64) {
         self.missed.remove(&ino);
     }
 }

@@ -229,7 +229,7 @@ fn take(context: &Context<'_>, read: Read, findings: &mut Findings, damage: &mut
         damage.was_read(read.pack);
     }
     if read.faults.iter().any(|fault| !matches!(fault, Fault::Cold | Fault::Index(_))) {
-        damage.flaw(read.pack);
+        damage.note_flawed(read.pack);
     }
     let of_block = |fault: &Fault| match fault {
         Fault::Block(offset, _) => Some(part_of_block(*offset)),

@@ -47,7 +47,7 @@ impl Damage {
     }
 
     /// Records that some part of `pack` is damaged.
-    pub fn flaw(&mut self, pack: PackName) {
+    pub fn note_flawed(&mut self, pack: PackName) {
         self.flawed.insert(pack);
     }
 

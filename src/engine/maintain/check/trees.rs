@@ -152,7 +152,7 @@ impl Walk<'_, '_> {
         let key = list.key(b"");
         if !self.seen.insert(key) {
             let known = self.suffering.get(&key).cloned().unwrap_or_default();
-            known.into_iter().for_each(|finding| self.suffers(finding, above));
+            known.into_iter().for_each(|finding| self.note_affected(finding, above));
             return Ok(());
         }
         if levels.len() >= limits::TREE_DEPTH_MAX {
@@ -201,7 +201,7 @@ impl Walk<'_, '_> {
         self.findings.lost_directory_count += u64::from(!path.is_empty());
         self.lost_trees.insert(key, finding);
         self.suffering.insert(key, vec![finding]);
-        self.suffers(finding, above);
+        self.note_affected(finding, above);
     }
 
     fn leave(&mut self, level: Level, above: &mut Vec<FindingId>) {
@@ -213,7 +213,7 @@ impl Walk<'_, '_> {
     }
 
     /// Records that `finding` affects the current snapshot, and adds it to the directory's `causes`.
-    fn suffers(&mut self, finding: FindingId, causes: &mut Vec<FindingId>) {
+    fn note_affected(&mut self, finding: FindingId, causes: &mut Vec<FindingId>) {
         let snapshot = std::mem::take(&mut self.snapshot);
         self.findings.costs_snapshot(finding, &snapshot);
         self.snapshot = snapshot;
@@ -268,7 +268,7 @@ impl Walk<'_, '_> {
             self.findings.lost_file(&self.snapshot, &shown, *first);
             for finding in of_file {
                 self.findings.costs_path(finding, &shown);
-                self.suffers(finding, causes);
+                self.note_affected(finding, causes);
             }
         }
         Ok(())
@@ -333,7 +333,7 @@ impl Walk<'_, '_> {
             .by_pack
             .entry(pack)
             .or_insert_with(|| findings.damage("pack-damaged", pack_key(&pack), chain(error), PACK_ADVICE));
-        self.damage.flaw(pack);
+        self.damage.note_flawed(pack);
         for id in &list.ids {
             let place = self.context.repository.locate(ChunkKind::Meta, id);
             if let Some(place) = place.ok().filter(|place| place.pack == pack) {

@@ -73,7 +73,7 @@ pub fn open_any(
         search.try_all(preference)?;
     }
     for _ in 0..REFETCHES_MAX {
-        if search.is_satisfied(preference.role) || !search.try_what_reads_differently(preference.role)? {
+        if search.is_satisfied(preference.role) || !search.retry_changed_slots(preference.role)? {
             break;
         }
     }
@@ -138,7 +138,7 @@ impl Search<'_> {
     }
 
     /// Refetches the slots in case of corruption in transit, and retries any that differ. False if none does.
-    fn try_what_reads_differently(&mut self, role: Role) -> Result<bool, SlotError> {
+    fn retry_changed_slots(&mut self, role: Role) -> Result<bool, SlotError> {
         let mut changed = Vec::new();
         for (name, before) in std::mem::take(&mut self.read) {
             if self.sealed(&name)?.is_some_and(|now| now != before) {

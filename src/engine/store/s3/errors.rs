@@ -245,7 +245,7 @@ fn missing_credentials(error: &(dyn Error + 'static)) -> Option<String> {
                         .into(),
                 );
             }
-            Some(error) => return Some(no_credentials_had(&chain(error))),
+            Some(error) => return Some(explain_credentials_failure(&chain(error))),
             None => source = error.source(),
         }
     }
@@ -253,7 +253,7 @@ fn missing_credentials(error: &(dyn Error + 'static)) -> Option<String> {
 }
 
 /// Explains why a credential provider failed, and what to do about it.
-fn no_credentials_had(why: &str) -> String {
+fn explain_credentials_failure(why: &str) -> String {
     let lower = why.to_ascii_lowercase();
     let todo = match () {
         () if lower.contains("sso") => "start a new session with `aws sso login --profile NAME`",

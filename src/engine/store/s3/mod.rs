@@ -53,7 +53,7 @@ use crate::store::s3::archive::{Classes, is_doubtful};
 use crate::store::s3::errors::Asked;
 use crate::store::s3::options::{S3Options, decode};
 use crate::store::s3::pages::{Pages, sort};
-use crate::store::s3::watch::{read_all, until_it_begins};
+use crate::store::s3::watch::{read_all, until_response};
 use crate::store::vault::{LockPolicy, Retention, Vault, VersionId};
 use crate::store::{ObjectMeta, Store, StoreFuture};
 use crate::sys::clock::SystemClock;
@@ -145,7 +145,7 @@ impl S3Store {
     where
         E: ProvideErrorMetadata + std::error::Error + 'static,
     {
-        match until_it_begins(request, self.options.timeout).await {
+        match until_response(request, self.options.timeout).await {
             Ok(Ok(answer)) => {
                 self.bucket_is_there.store(true, Ordering::Relaxed);
                 Ok(answer)

@@ -106,7 +106,7 @@ impl Body for Watched {
 }
 
 /// Waits for the response to an upload, for as long as the upload makes progress.
-pub async fn while_it_moves<T>(
+pub async fn while_progressing<T>(
     request: impl Future<Output = T>,
     upload: &Upload,
     limit: Duration,
@@ -126,7 +126,7 @@ pub async fn while_it_moves<T>(
 }
 
 /// Waits for the beginning of the response to a request without a body.
-pub async fn until_it_begins<T>(request: impl Future<Output = T>, limit: Duration) -> Result<T, Broken> {
+pub async fn until_response<T>(request: impl Future<Output = T>, limit: Duration) -> Result<T, Broken> {
     timeout(limit, request).await.map_err(|_| Broken::Stalled(limit))
 }
 

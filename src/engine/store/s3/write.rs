@@ -25,7 +25,7 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::s3::archive::is_doubtful;
 use crate::store::s3::vault::{date_of, mode_of};
-use crate::store::s3::watch::{upload, while_it_moves};
+use crate::store::s3::watch::{upload, while_progressing};
 use crate::store::s3::{S3Store, errors};
 use crate::store::vault::Retention;
 
@@ -105,7 +105,7 @@ impl S3Store {
                     request.headers_mut().insert("x-amz-sdk-checksum-algorithm", "CRC32");
                 }
             });
-        match while_it_moves(request.send(), &progress, self.options.timeout).await {
+        match while_progressing(request.send(), &progress, self.options.timeout).await {
             Ok(Ok(done)) => Ok(done),
             Ok(Err(error)) => Err(errors::of_sdk(asked, &error)),
             Err(broken) => Err(errors::of_broken(asked, broken, u64::MAX)),

@@ -129,7 +129,7 @@ fn apply(
     }
     let (uid, gid) = (wanted.uid, wanted.gid);
     let owner = Attributes { uid, gid, ..Attributes::default() };
-    let owned = note("set the owner of", handle.unless_right(handle.set_owner(uid, gid), &owner));
+    let owned = note("set the owner of", handle.ignore_if_already_set(handle.set_owner(uid, gid), &owner));
     if let Some(pairs) = wanted.xattrs {
         for (name, error) in handle.set_xattrs(pairs) {
             if is_denied_to_user(&error) && xattrs::is_privileged(&name) {
@@ -154,11 +154,14 @@ fn apply(
         }
         let mode = if keep { mode } else { mode & !0o6000 };
         let only = Attributes { mode12: Some(mode), ..Attributes::default() };
-        note("set the mode of", handle.unless_right(handle.set_mode(mode), &only));
+        note("set the mode of", handle.ignore_if_already_set(handle.set_mode(mode), &only));
     }
     if wanted.mtime.is_some() || wanted.atime.is_some() {
         let only = Attributes { mtime: wanted.mtime, ..Attributes::default() };
-        note("set the times of", handle.unless_right(handle.set_times(wanted.atime, wanted.mtime), &only));
+        note(
+            "set the times of",
+            handle.ignore_if_already_set(handle.set_times(wanted.atime, wanted.mtime), &only),
+        );
     }
     if let Some(bits) = wanted.flags.filter(|_| matches!(kind, FileKind::File | FileKind::Dir)) {
         let set = handle.set_flags(bits);
@@ -184,7 +187,7 @@ impl Handle<'_> {
     }
 
     /// Ignores an error if the value is already `wanted`, as on a read-only file system.
-    fn unless_right(&self, result: io::Result<()>, wanted: &Attributes<'_>) -> io::Result<()> {
+    fn ignore_if_already_set(&self, result: io::Result<()>, wanted: &Attributes<'_>) -> io::Result<()> {
         match result {
             Err(_) if Stat::of_fd(self.fd()).is_ok_and(|stat| wanted.are_of(&stat)) => Ok(()),
             result => result,

@@ -121,7 +121,7 @@ impl TargetDir {
 
     /// Creates the directory `name`, accessible only to us until its metadata is set, and opens it.
     pub fn make_dir(&self, name: &[u8]) -> SysResult<TargetDir> {
-        self.doing("create the directory", name, |dir| {
+        self.with_name("create the directory", name, |dir| {
             Ok(rustix::fs::mkdirat(dir, name, Mode::from_raw_mode(0o700))?)
         })?;
         self.open_dir(name)
@@ -142,7 +142,7 @@ impl TargetDir {
     /// set; it is open for reading and writing.
     pub fn create_file(&self, name: &[u8]) -> SysResult<File> {
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        self.doing("create", name, |dir| {
+        self.with_name("create", name, |dir| {
             Ok(rustix::fs::openat(dir, name, flags, Mode::from_raw_mode(0o600))?.into())
         })
     }
@@ -151,7 +151,7 @@ impl TargetDir {
     /// The caller should check `nlink`, because the file may have hard links outside the target.
     pub fn open_existing_for_update(&self, name: &[u8]) -> SysResult<(File, Stat)> {
         let flags = OFlags::RDWR | OFlags::NOFOLLOW | OFlags::NONBLOCK | OFlags::CLOEXEC | OFlags::NOCTTY;
-        self.doing("open for update", name, |dir| {
+        self.with_name("open for update", name, |dir| {
             // Check the type first, because merely opening a device can have side effects.
             let is_file = |stat: &Stat| match stat.kind {
                 FileKind::File => Ok(()),
@@ -167,13 +167,13 @@ impl TargetDir {
 
     /// Creates the symbolic link `name`; its target is not checked.
     pub fn make_symlink(&self, name: &[u8], points_to: &[u8]) -> SysResult<()> {
-        self.doing("create the link", name, |dir| Ok(rustix::fs::symlinkat(points_to, dir, name)?))
+        self.with_name("create the link", name, |dir| Ok(rustix::fs::symlinkat(points_to, dir, name)?))
     }
 
     /// Creates the hard link `name` to `from_name` in `from_dir`, which is also beneath the target; for a
     /// symbolic link, to the link itself.
     pub fn make_link(&self, name: &[u8], from_dir: &TargetDir, from_name: &[u8]) -> SysResult<()> {
-        self.doing("create the hard link", name, |dir| {
+        self.with_name("create the hard link", name, |dir| {
             check_name(from_name)?;
             Ok(rustix::fs::linkat(from_dir, from_name, dir, name, AtFlags::empty())?)
         })
@@ -187,7 +187,7 @@ impl TargetDir {
             Special::CharDev(major, minor) => (FileType::CharacterDevice, rustix::fs::makedev(major, minor)),
             Special::BlockDev(major, minor) => (FileType::BlockDevice, rustix::fs::makedev(major, minor)),
         };
-        self.doing("create the special file", name, |dir| {
+        self.with_name("create the special file", name, |dir| {
             Ok(rustix::fs::mknodat(dir, name, file_type, Mode::from_raw_mode(0o600), device)?)
         })
     }
@@ -213,7 +213,7 @@ impl TargetDir {
     }
 
     fn removing(&self, name: &[u8], flags: AtFlags) -> SysResult<()> {
-        self.doing("remove", name, |dir| match rustix::fs::unlinkat(dir, name, flags) {
+        self.with_name("remove", name, |dir| match rustix::fs::unlinkat(dir, name, flags) {
             Ok(()) | Err(Errno::NOENT) => Ok(()),
             Err(error) => Err(error.into()),
         })
@@ -222,7 +222,7 @@ impl TargetDir {
     /// Renames `name` to `to_name` in `to_dir`, which is also beneath the target. Without `replace`, an
     /// existing entry is kept, and the result is an error.
     pub fn rename(&self, name: &[u8], to_dir: &TargetDir, to_name: &[u8], replace: bool) -> SysResult<()> {
-        self.doing("rename", name, |dir| {
+        self.with_name("rename", name, |dir| {
             check_name(to_name)?;
             if replace {
                 return Ok(rustix::fs::renameat(dir, name, to_dir, to_name)?);
@@ -251,7 +251,7 @@ impl TargetDir {
     }
 
     /// Validates `name`, then runs `act`. Adds `op` and the path to any error.
-    fn doing<T>(
+    fn with_name<T>(
         &self,
         op: &'static str,
         name: &[u8],
