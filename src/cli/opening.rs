@@ -87,7 +87,7 @@ pub fn store(context: &Context, choice: &RepositoryChoice, create: bool) -> Resu
         StoreError::NoStore { location } if was_here(location) => gone(location),
         _ => another_users(&choice.url, &error).unwrap_or_else(|| Failure::from(&error)),
     })?;
-    Ok(client.heeding(context.interrupt_flag()))
+    Ok(client.with_interrupt(context.interrupt_flag()))
 }
 
 fn was_used(paths: &LocalPaths, location: &str) -> bool {
@@ -136,7 +136,7 @@ pub struct Credentials {
 }
 
 impl Credentials {
-    pub fn of_files(choice: &RepositoryChoice) -> Result<Self, Failure> {
+    fn of_files(choice: &RepositoryChoice) -> Result<Self, Failure> {
         let mut credentials = Self::default();
         for path in &choice.identity_files {
             let contents = Zeroizing::new(read_bounded(path, IDENTITY_MAX_BYTES).map_err(|error| {

@@ -3,14 +3,12 @@
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::{ErrorKind, chain};
-use crate::base::hex;
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::base::time::Clock;
 use crate::drill::error::DrillError;
 use crate::drill::record::{Rehearsal, Tested, Verdict};
-use crate::drill::rehearse::database_of;
 use crate::plan::apply::Operator;
-use crate::plan::artefact::Plan;
+use crate::plan::artefact::{Plan, Step};
 use crate::plan::build::{self, build};
 use crate::plan::error::PlanError;
 use crate::plan::file::check::check;
@@ -179,7 +177,7 @@ pub fn of_plan(
     file.component.values_mut().for_each(|component| component.sample = context.sample);
     let name = file.name.clone();
     let plan = built(context, file, source, number)?;
-    let mut rehearsal = Rehearsal { name, plan: hash(source), ..Rehearsal::default() };
+    let mut rehearsal = Rehearsal { name, plan: build::hash(source), ..Rehearsal::default() };
     let repository = context.indexed.repository();
     for pinned in &plan.content.snapshots {
         rehearsal.snapshots.push(Tested { id: pinned.id, host: pinned.host.clone(), time: pinned.time });
@@ -203,7 +201,7 @@ pub fn name_of(snapshot: &Snapshot) -> String {
 }
 
 /// Whether `name` matches the snapshot's job, host, machine or `HOST/JOB`.
-pub fn is_meant(name: &str, snapshot: &Snapshot) -> bool {
+pub fn is_selected(name: &str, snapshot: &Snapshot) -> bool {
     snapshot.host == name
         || host_of(snapshot) == name
         || snapshot.job.as_deref() == Some(name)
@@ -215,10 +213,6 @@ pub fn of_nothing(snapshot: &Snapshot) -> Rehearsal {
     let tested = Tested { id: snapshot.id, host: snapshot.host.clone(), time: snapshot.time };
     let (name, plan) = (name_of(snapshot), plan_text(snapshot).1);
     Rehearsal { name, job: snapshot.job.clone(), plan, snapshots: vec![tested], ..Rehearsal::default() }
-}
-
-fn hash(text: &str) -> String {
-    hex::encode(blake3::hash(text.as_bytes()).as_bytes())
 }
 
 /// Components that restore all of `snapshot`: its files, then each database. Their names end with `suffix`.
@@ -256,7 +250,7 @@ pub fn components(snapshot: &Snapshot, suffix: &str) -> String {
 pub fn plan_text(snapshot: &Snapshot) -> (Option<String>, String) {
     let components = components(snapshot, "");
     let versions = snapshot.attachments.iter().filter_map(|one| one.version.as_deref());
-    let basis = hash(&versions.fold(components.clone(), |text, version| text + version));
+    let basis = build::hash(&versions.fold(components.clone(), |text, version| text + version));
     // `built` replaces this placeholder with the real root.
     let target = "[target]\nkind = \"sandbox\"\nroot = \"/drill\"\n";
     let head = format!(
@@ -279,4 +273,9 @@ fn built(context: &Context<'_>, mut file: PlanFile, source: &str, number: usize)
     file.target.root = Some(root.display().to_string());
     (file.target.image, file.target.size, file.target.keep) = (None, None, false);
     context.plan(&file, source)
+}
+
+/// The dump that `step` loads, from an id such as `databases/database:main:load:shop`.
+pub fn database_of(step: &Step) -> Option<&str> {
+    step.id.split_once("/database:")?.1.split(':').next()
 }

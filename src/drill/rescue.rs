@@ -21,9 +21,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
 use crate::drill::error::DrillError;
-use crate::drill::prepare::{Context, DATABASE, FILES, components};
+use crate::drill::prepare::{Context, DATABASE, FILES, components, database_of};
 use crate::drill::record::{Rehearsal, Verdict};
-use crate::drill::rehearse::{NEVER_COMPARED, age, applied, database_of, examine, judge};
+use crate::drill::rehearse::{NEVER_COMPARED, age, applied, examine, judge};
 use crate::drill::rescue::jobs::Job;
 use crate::drill::rescue::used::NOT_RESTORED;
 use crate::drill::rescues::{Loading, Rescue};
@@ -82,14 +82,14 @@ pub fn prepare(
         .filter(|(_, part)| !components(part, "").is_empty())
         .collect();
     let gaps = jobs.iter().flat_map(|job| job.gaps.iter().cloned()).collect();
-    let mut making = HostInput { rescue, name, root, parts, gaps, left: BTreeSet::new() };
+    let mut component_context = HostInput { rescue, name, root, parts, gaps, left: BTreeSet::new() };
     let mut found = begun.clone();
-    let mut plan = making.plan(context, &[], &[], &mut found)?;
-    let snapshots = making.parts.iter().map(|(_, part)| *part).collect();
+    let mut plan = component_context.plan(context, &[], &[], &mut found)?;
+    let snapshots = component_context.parts.iter().map(|(_, part)| *part).collect();
     let backup = unchanged::Context { reading: reading(context.indexed, context.interrupt), snapshots, root };
     let find = |plan| used::find(plan, &begun, context.scratch, &|file| backup.is_unchanged(file));
     let used = plan.as_ref().map_or_else(BTreeMap::new, find);
-    making.left = plan.as_ref().map_or_else(BTreeSet::new, |plan| used::dumps(plan, &used));
+    component_context.left = plan.as_ref().map_or_else(BTreeSet::new, |plan| used::dumps(plan, &used));
     let (mut lost, mut in_use) = plan.as_mut().map_or_else(Default::default, |plan| {
         (std::mem::take(&mut plan.forecast.lost), std::mem::take(&mut plan.forecast.in_use))
     });
@@ -105,7 +105,9 @@ pub fn prepare(
             });
             lost.extend(used.paths.into_iter().map(|path| (id, path)));
         }
-        let ids = || making.parts.iter().map(|(_, part)| part.id).chain(older.iter().map(|part| part.id));
+        let ids = || {
+            component_context.parts.iter().map(|(_, part)| part.id).chain(older.iter().map(|part| part.id))
+        };
         for (file, kept) in used {
             lost.extend(used::paths(&file, root).iter().flat_map(|path| ids().map(|id| (id, path.clone()))));
             let Some(job) = found.iter_mut().find(|one| one.name == kept.job) else { continue };
@@ -115,7 +117,7 @@ pub fn prepare(
                 None => job.leave(file),
             }
         }
-        plan = making.plan(context, &older, &lost, &mut found)?;
+        plan = component_context.plan(context, &older, &lost, &mut found)?;
     }
     Ok(Host { name: name.to_owned(), plan, jobs: found })
 }
@@ -262,7 +264,7 @@ fn built(
 /// Runs the plan of `host`, and compares each job right after it was restored. `begins` receives the dumps
 /// that are about to be loaded, whose databases do not exist yet. Returns false if a step waits for a person,
 /// so that the rescue is not over.
-pub fn carry_out(
+pub fn execute(
     context: &Context<'_>,
     host: &mut Host,
     confirmed: &[String],
@@ -277,7 +279,7 @@ pub fn carry_out(
             options.only.push(step.id.clone());
         }
         let Work::Files(files) = &step.work else { continue };
-        let restored = persevere(context, plan, &mut options, &mut host.jobs)?;
+        let restored = apply_despite_failures(context, plan, &mut options, &mut host.jobs)?;
         let known = restored.steps.iter().find(|known| known.id == step.id);
         if let Some(job) = job_of(&mut host.jobs, step) {
             examine(context, plan, (step, files), known, job)?;
@@ -294,14 +296,14 @@ pub fn carry_out(
         let looked = if options.only.is_empty() {
             None
         } else {
-            Some(persevere(context, plan, &mut options, &mut host.jobs)?)
+            Some(apply_despite_failures(context, plan, &mut options, &mut host.jobs)?)
         };
         begins(free(plan, looked.as_ref()))?;
     }
     options.only.clear();
     let record = match record {
         Some(record) => record,
-        None => persevere(context, plan, &mut options, &mut host.jobs)?,
+        None => apply_despite_failures(context, plan, &mut options, &mut host.jobs)?,
     };
     if record.steps.iter().any(|step| step.state == "waiting") {
         return Ok(false);
@@ -312,7 +314,7 @@ pub fn carry_out(
 
 /// Applies the plan, and continues after failed steps. Failures to set up the machine, such as an unavailable
 /// package, become findings; files and databases are judged elsewhere.
-fn persevere(
+fn apply_despite_failures(
     context: &Context<'_>,
     plan: &Plan,
     options: &mut Options,

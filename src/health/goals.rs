@@ -2,36 +2,14 @@
 
 use std::time::Duration;
 
-use serde::Serialize;
-
 use crate::base::time::Timestamp;
-use crate::health::picture::{JobHealth, RepositoryHealth, ago, span};
+use crate::health::picture::{Goal, JobHealth, RepositoryHealth, ago, span};
 use crate::health::record::Attempt;
 use crate::notify::alarm::{Lapse, advice};
 use crate::notify::event::{Event, Outcome};
 use crate::text::escape::shell;
 
 const DAY_SECONDS: i64 = 86_400;
-
-/// One objective of one job, or of its repository.
-#[derive(Clone, Debug, PartialEq, Serialize)]
-pub struct Goal {
-    /// As in events: `backup`, `check`, `drill`, `recovery`, `replica`, `lock-audit`.
-    pub kind: &'static str,
-    /// The job's name, or the repository's.
-    pub name: String,
-    pub host: String,
-    pub is_missed: bool,
-    /// When the goal will be missed unless something is done, in Unix seconds; null if it has no deadline.
-    pub due: Option<i64>,
-    /// A human-readable description of the goal's state.
-    pub text: String,
-    /// The command to run if the goal is missed.
-    pub command: String,
-    /// For recurring tasks: the host that owns the data, the last success, and its maximum age.
-    #[serde(skip)]
-    pub habit: Option<(String, Option<Timestamp>, Duration)>,
-}
 
 impl Goal {
     /// True if an alert is due. A task that has never run is reported only once it is overdue.
@@ -52,7 +30,7 @@ impl Goal {
         } else {
             (Outcome::Ok, "meets its objective again")
         };
-        let title = match self.habit.as_ref().filter(|_| *is_missed) {
+        let title = match self.recurrence.as_ref().filter(|_| *is_missed) {
             Some((host, last, limit)) => {
                 Lapse { host, name: name.trim_end_matches('/'), noun: kind, last: *last, limit: Some(*limit) }
                     .title(now)
@@ -93,7 +71,6 @@ fn drill_command(name: &str) -> String {
     }
 }
 
-/// A recurring task.
 struct RecurringTask<'a> {
     kind: &'static str,
     name: String,
@@ -123,10 +100,10 @@ impl RecurringTask<'_> {
         if let Some(failed) = self.attempt.and_then(|attempt| attempt.complaint("attempt", now)) {
             text.push_str(&format!("; {failed}"));
         }
-        let habit = Some((self.of.to_owned(), self.last, self.every?));
+        let recurrence = Some((self.of.to_owned(), self.last, self.every?));
         let RecurringTask { kind, name, host, command, .. } = self;
         let (host, due) = (host.to_owned(), Some(due));
-        Some(Goal { kind, name, host, is_missed, due, text, command, habit })
+        Some(Goal { kind, name, host, is_missed, due, text, command, recurrence })
     }
 }
 
@@ -179,7 +156,7 @@ fn recovery(job: &JobHealth, here: &str) -> Option<Goal> {
         due: None,
         text: format!("the last drill took {}; the limit is {}", span(took as i64), span(limit as i64)),
         command: drill_command(&job.job),
-        habit: None,
+        recurrence: None,
     })
 }
 
@@ -212,7 +189,7 @@ fn of_repository(
         due: None,
         text,
         command: format!("lifeboat {command} --repo {}", shell(name)),
-        habit: None,
+        recurrence: None,
     };
     let replicas = wanted.replicas.zip(repository.complete_replicas()).map(|(limit, complete)| {
         let stores = repository.replicas.as_ref().map_or(0, Vec::len).max(1) as u64;

@@ -17,7 +17,7 @@ use crate::sys::lock::{Lock, acquire_waiting};
 
 const ENTRY_MAX_BYTES: u64 = 4 << 20;
 /// Maximum entries kept. The oldest finished entries are removed first.
-pub const ENTRIES_MAX: usize = 10_000;
+const ENTRIES_MAX: usize = 10_000;
 const SUFFIX: &str = ".event.json";
 
 #[derive(Clone, Debug)]
@@ -119,10 +119,10 @@ impl Outbox {
     }
 
     /// Corrects times that were written while the clock was ahead.
-    pub fn heed_clock(&self, now: Timestamp) -> Result<(), NotifyError> {
+    pub fn correct_clock(&self, now: Timestamp) -> Result<(), NotifyError> {
         let _lock = self.lock()?;
         for mut entry in self.list()?.entries {
-            if entry.heed_clock(now) {
+            if entry.correct_clock(now) {
                 self.save(&entry)?;
             }
         }

@@ -20,6 +20,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::TcpListener;
 use tokio::sync::Semaphore;
 
+use crate::base::hex::percent_decode;
 use crate::base::monitor::Interrupt;
 use crate::base::time::Clock;
 use crate::runbook::answer::{NOTE_MAX_CHARS, judge, leave};
@@ -28,7 +29,6 @@ use crate::runbook::link::{Grant, Links};
 use crate::runbook::record::{Answer, Mode, OperatorAction};
 use crate::runbook::runs::Runs;
 use crate::runbook::state::{RunState, StepState};
-use crate::store::place::percent_decode;
 use crate::text::html::{escape as html, page as whole_page};
 
 const BODY_MAX_BYTES: usize = 128 << 10;
@@ -218,10 +218,10 @@ fn evidence(state: &RunState) -> String {
     let item = |step: &StepState| {
         let by = step.by.as_ref().map(|by| format!(" ({by})")).unwrap_or_default();
         let answers = step.asked.iter().flat_map(|asked| &asked.answers);
-        let said = answers.flat_map(|answer| [answer.value.as_deref(), answer.note.as_deref()]).flatten();
+        let texts = answers.flat_map(|answer| [answer.value.as_deref(), answer.note.as_deref()]).flatten();
         let summary =
             step.output["summary"].as_str().filter(|_| step.kind == "rescue" || step.kind == "drill");
-        let lines: Vec<String> = said.chain(summary).map(html).collect();
+        let lines: Vec<String> = texts.chain(summary).map(html).collect();
         format!(
             "<p><b>{}</b>: {}{}<br>{}</p>",
             html(&step.title),

@@ -13,8 +13,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::health;
 use crate::cli::notifying::{self, Notifications};
 use crate::cli::values::parse_duration;
-use crate::health::goals::Goal;
-use crate::health::problems::Problem;
+use crate::health::picture::{Goal, Problem};
 use crate::health::screen;
 use crate::notify::entry::Entry;
 use crate::notify::event::Outcome as EventOutcome;
@@ -124,7 +123,7 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
     }
     let goals: Vec<Goal> = health.goals().into_iter().cloned().collect();
     for goal in &goals {
-        if goal.is_alarming(now) || !goal.is_missed && is_told_missed(&notifier, &goal.key())? {
+        if goal.is_alarming(now) || !goal.is_missed && has_open_alarm(&notifier, &goal.key())? {
             let own = Some(&goal.name);
             let (job, repository) = if goal.is_of_job() { (own, None) } else { (None, own) };
             let rules = notifying::rules(context, notifications, job, repository)?;
@@ -146,7 +145,7 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
 }
 
 /// True if an alarm for the objective is open.
-fn is_told_missed(notifier: &Notifier<'_>, key: &str) -> Result<bool, Failure> {
+fn has_open_alarm(notifier: &Notifier<'_>, key: &str) -> Result<bool, Failure> {
     let found = notifier.outbox.list()?;
     let is_it = |entry: &Entry| {
         entry.is_open() && entry.event.key == key && entry.event.outcome == EventOutcome::Missed

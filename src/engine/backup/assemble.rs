@@ -5,7 +5,7 @@
 //! in progress.
 
 mod files;
-mod looks;
+mod rescans;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -14,19 +14,21 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crossbeam_channel::{Receiver, Sender};
 
 use crate::backup::assemble::files::Files;
-use crate::backup::assemble::looks::Rescans;
+use crate::backup::assemble::rescans::Rescans;
 use crate::backup::catalogue::{Catalogue, CatalogueWriter, EntryRecord, StatKey};
 use crate::backup::entries::EntryMaker;
 use crate::backup::error::BackupError;
 use crate::backup::feeder::slot;
 use crate::backup::frames::{Frame, Node, is_settled, old_record};
-use crate::backup::list::{Found, Next, Scanned, join};
+use crate::backup::list::join;
 use crate::backup::notes::Notes;
 use crate::backup::options::BackupOptions;
+use crate::backup::pieces::Slot;
+use crate::backup::scanned::{Found, Next, Scanned, Ticket};
 use crate::backup::storer::Storer;
 use crate::backup::trees::{Encoded, EntrySlot, EntryState, TreeJob};
-use crate::backup::walk::{Ticket, Walk};
-use crate::backup::worker::{Done, FileJob, Job, Slot};
+use crate::backup::walk::Walk;
+use crate::backup::worker::{Done, FileJob, Job};
 use crate::base::monitor::Interrupt;
 use crate::base::time::Clock;
 use crate::repo::tree::{ChunkList, Entry, LeftOut, decode_entry};
@@ -379,7 +381,7 @@ impl<'c> Assembler<'_, '_, 'c> {
 
     fn push_slot(&mut self, node: u64, listed: &Listed, key: StatKey) -> Slot {
         let trusted = is_settled(self.context.clock.now(), &listed.stat);
-        self.looks.meet(key.ino());
+        self.looks.note_found(key.ino());
         // A node exists until its frame is closed.
         let Some(owner) = self.nodes.get_mut(&node) else { return (node, 0) };
         owner.pending += 1;

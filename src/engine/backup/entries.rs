@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use crate::backup::list::{Scanned, unreadable_attribute};
+use crate::backup::list::unreadable_attribute;
 use crate::backup::read::FileRead;
+use crate::backup::scanned::Scanned;
 use crate::repo::tree::Entry;
 use crate::sys::dir::{DirHandle, Listed};
 use crate::sys::error::SysResult;
@@ -37,7 +38,7 @@ impl EntryMaker {
         self.names.clone()
     }
 
-    pub fn add_names(&mut self, entry: &mut Entry) {
+    fn add_names(&mut self, entry: &mut Entry) {
         let owners = &self.owners;
         let user = self.names.users.entry(entry.uid);
         entry.user = user.or_insert_with(|| owners.user_name(entry.uid).map(|n| n.to_string())).clone();

@@ -18,7 +18,8 @@ use crate::base::limits;
 use crate::base::secret::Secret32;
 use crate::compress::{CompressError, Decompressor};
 use crate::crypto::x25519::Identity;
-use crate::index::cache::{Index, IndexError};
+use crate::index::cache::Index;
+use crate::index::error::IndexError;
 use crate::index::rows::{Location, PackRow};
 use crate::pack::reader::{PackError, PackReader, chunk_id, pack_key};
 use crate::repo::damage::KnownDamage;
@@ -152,7 +153,7 @@ impl IndexedRepository {
     }
 
     /// Records that the block at `offset` of `pack` is damaged in all copies.
-    pub fn meet_damage(&self, pack: PackName, offset: u32) {
+    pub fn record_damage(&self, pack: PackName, offset: u32) {
         self.met.lock().unwrap_or_else(PoisonError::into_inner).insert((pack, offset));
     }
 
@@ -274,7 +275,7 @@ impl IndexedRepository {
             }
             None => {
                 if self.is_placed_there(id, location) {
-                    self.meet_damage(location.pack, location.block_offset);
+                    self.record_damage(location.pack, location.block_offset);
                 }
                 let intact = |block: Bytes| of(block).filter(&right);
                 self.salvage(location)

@@ -12,9 +12,9 @@ use crate::base::ids::ChunkId;
 use crate::base::recycle;
 use crate::compress::Decompressor;
 use crate::restore::dirs::Dirs;
-use crate::restore::execute::Run;
 use crate::restore::items::{Hole, Placement};
 use crate::restore::journal::path_hash;
+use crate::restore::run::{Run, Slot, WriteMode};
 use crate::restore::schedule::{Job, Schedule, Span};
 use crate::restore::source::SourceError;
 use crate::sys::error::{SysError, SysResult, show_path};
@@ -27,31 +27,8 @@ const OPEN_FILES_MAX: usize = 192;
 /// Minimum file size for preallocation.
 const PREALLOCATE_MIN_BYTES: u64 = 4 << 20;
 
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum WriteMode {
-    /// Under its own name, if the file did not exist.
-    #[default]
-    New,
-    /// Under a temporary name, and renamed when complete.
-    Beside,
-    /// Into the existing file.
-    InPlace,
-}
-
-/// The state of a file that is written in several steps.
-#[derive(Debug, Default)]
-pub struct Slot {
-    pub way: WriteMode,
-    /// The open file, unless too many are open.
-    pub file: Option<Arc<File>>,
-    /// True once the file was created or written to.
-    pub begun: bool,
-}
-
-pub type Slots = Mutex<HashMap<u32, Arc<Mutex<Slot>>>>;
-
 /// The temporary name of an incomplete file.
-pub fn name_beside(path: &[u8]) -> Vec<u8> {
+fn name_beside(path: &[u8]) -> Vec<u8> {
     format!(".lifeboat-{}", hex::encode(&path_hash(path))).into_bytes()
 }
 
@@ -120,7 +97,7 @@ impl<'r> Writer<'r> {
 
     fn lose_block(&mut self, schedule: &Schedule, job: &Job, why: &str) {
         let block = &self.run.plan.blocks[job.block as usize];
-        self.run.source.meet_damage(self.run.plan.packs[block.pack as usize].name, block.offset);
+        self.run.source.record_damage(self.run.plan.packs[block.pack as usize].name, block.offset);
         let placements = self.run.plan.items.placements();
         let numbers = &schedule.order[job.order.clone()];
         for group in numbers.chunk_by(|one, two| same_item(placements, *one, *two)) {

@@ -11,6 +11,7 @@ use std::io::Read as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
+use crate::restore::error::InUse;
 use crate::restore::old_logs;
 use crate::restore::plan::RestorePlan;
 use crate::sys::error::show_path;
@@ -30,19 +31,6 @@ const REDIS: &[u8] = b"REDIS";
 /// Suffixes of a SQLite database's companion files.
 const BESIDE_SQLITE: [&str; 3] = ["-wal", "-shm", "-journal"];
 
-/// A database that a program is using.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct InUse {
-    /// The database's path below the target, starting with `/`; empty if the target is inside the database.
-    pub below: String,
-    /// The paths that must be left alone: `below` and its companion files.
-    pub paths: Vec<String>,
-    /// A human-readable description of the program, its process and the database.
-    pub what: String,
-    /// The action that the user must take before the file can be restored.
-    pub next: String,
-}
-
 /// The databases in use in which `plan` would replace, delete or add files.
 pub fn databases(plan: &RestorePlan) -> Vec<InUse> {
     let holders = holders();
@@ -55,7 +43,7 @@ pub fn databases(plan: &RestorePlan) -> Vec<InUse> {
     // A log used by a running program is not a leftover, even if its database file is unchanged.
     let mut left = old_logs::find(plan);
     left.iter().flat_map(|one| &one.paths).for_each(|path| search.look(path.as_bytes()));
-    let tell = |(below, holder): (Vec<u8>, &Holder)| {
+    let describe = |(below, holder): (Vec<u8>, &Holder)| {
         let place = search.real(&below);
         let shown = show_path(place.as_os_str().as_bytes());
         let what = format!("{} (process {}) is using {shown}", holder.program, holder.process);
@@ -71,7 +59,7 @@ pub fn databases(plan: &RestorePlan) -> Vec<InUse> {
             },
         }
     };
-    let found = search.found.iter().map(|(below, holder)| (below.clone(), *holder)).map(tell);
+    let found = search.found.iter().map(|(below, holder)| (below.clone(), *holder)).map(describe);
     let mut all: Vec<InUse> = found.collect();
     left.retain(|one| !all.iter().any(|used| used.below == one.below));
     all.extend(left);

@@ -15,7 +15,7 @@ use crate::restore::error::RestoreError;
 /// Maximum entries in a plan. Guards against trees crafted to exhaust memory by repeating subtrees.
 pub const ITEMS_MAX: usize = 1 << 27;
 /// Maximum placements in a plan.
-pub const PLACEMENTS_MAX: usize = 1 << 30;
+const PLACEMENTS_MAX: usize = 1 << 30;
 /// The parent of entries directly in the target.
 pub const ROOT: u32 = u32::MAX;
 const NONE: u32 = u32::MAX;
@@ -344,5 +344,31 @@ impl Items {
             self.names.truncate(item.name_at as usize);
             self.list.truncate(number as usize);
         }
+    }
+}
+
+pub fn is_device(kind: EntryKind) -> bool {
+    matches!(kind, EntryKind::CharDev | EntryKind::BlockDev)
+}
+
+/// An entry at the target that the snapshot does not have.
+#[derive(Clone, Debug)]
+pub struct Deletion {
+    /// The nearest restored directory above the stray.
+    pub parent: u32,
+    /// The path components from `parent` down to the stray's own directory.
+    pub below: Vec<Vec<u8>>,
+    pub name: Vec<u8>,
+}
+
+impl Deletion {
+    /// The stray's path below the target.
+    pub fn path(&self, items: &Items) -> Vec<u8> {
+        let mut path = if self.parent == ROOT { Vec::new() } else { items.path(self.parent) };
+        for name in self.below.iter().chain([&self.name]) {
+            path.push(b'/');
+            path.extend_from_slice(name);
+        }
+        path
     }
 }

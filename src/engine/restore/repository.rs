@@ -80,16 +80,16 @@ impl Source for RepositorySource<'_> {
         self.repository.plain_from_copies(&row, plain, is_right)
     }
 
-    fn meet_damage(&self, pack: PackName, offset: u32) {
-        self.repository.meet_damage(pack, offset);
+    fn record_damage(&self, pack: PackName, offset: u32) {
+        self.repository.record_damage(pack, offset);
     }
 
     fn chunk(&self, id: &ChunkId) -> Option<Bytes> {
         self.repository.read_chunk(ChunkKind::Data, id).ok()
     }
 
-    fn tells_warmth(&self) -> bool {
-        self.repository.tells_warmth()
+    fn reports_warmth(&self) -> bool {
+        self.repository.reports_warmth()
     }
 
     fn warmth(&self, packs: &[PackRef]) -> Result<Vec<Warmth>, SourceError> {

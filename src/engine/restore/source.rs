@@ -60,13 +60,13 @@ pub trait Source: Sync {
         None
     }
     /// Records that the block at `offset` of a pack is damaged in all copies, for the next backup.
-    fn meet_damage(&self, _pack: PackName, _offset: u32) {}
+    fn record_damage(&self, _pack: PackName, _offset: u32) {}
     /// Reads one chunk from any location that has it.
     fn chunk(&self, _id: &ChunkId) -> Option<Bytes> {
         None
     }
     /// True if the store reports which packs must be warmed up before reading.
-    fn tells_warmth(&self) -> bool {
+    fn reports_warmth(&self) -> bool {
         false
     }
     /// Reports for each of `packs` whether it can be read now.

@@ -11,8 +11,8 @@ use crate::filter::{DirFilter, IGNORE_FILE};
 use crate::repo::sqlite::main_of;
 use crate::repo::tree::{Entry, LeftOut};
 use crate::restore::error::RestoreError;
-use crate::restore::items::ROOT;
-use crate::restore::scope::lies_below;
+use crate::restore::items::Deletion;
+use crate::restore::scope::is_below;
 use crate::restore::walk::{Frame, Walk};
 use crate::sys::dir::{DirHandle, Listed, scan};
 use crate::sys::error::show_path;
@@ -20,16 +20,6 @@ use crate::sys::stat::{FileKind, Stat};
 
 /// Maximum depth searched for strays; anything deeper is kept.
 const DEPTH_MAX: usize = 512;
-
-/// An entry at the target that the snapshot does not have.
-#[derive(Clone, Debug)]
-pub struct Deletion {
-    /// The nearest restored directory above the stray.
-    pub parent: u32,
-    /// The path components from `parent` down to the stray's own directory.
-    pub below: Vec<Vec<u8>>,
-    pub name: Vec<u8>,
-}
 
 /// A directory that is searched for strays.
 struct Place<'a> {
@@ -78,7 +68,7 @@ impl Walk<'_> {
             return Ok(());
         }
         if let Some(boundary) = frame.boundary {
-            self.tell_boundary(boundary);
+            self.warn_of_boundary(boundary);
             return Ok(());
         }
         if self.was_missing() {
@@ -143,7 +133,7 @@ impl Walk<'_> {
         let stat = listed.stat;
         if begins_another(&stat, place.stat) {
             let boundary = self.boundary();
-            self.tell_boundary(boundary);
+            self.warn_of_boundary(boundary);
             return false;
         }
         // An unreadable directory cannot be removed either; the attempt will report why.
@@ -180,7 +170,7 @@ impl Walk<'_> {
     /// sources.
     fn was_missing(&self) -> bool {
         let path = show_path(&self.full_path());
-        let is_in = |source: &String| path == *source || lies_below(path.as_bytes(), source.as_bytes());
+        let is_in = |source: &String| path == *source || is_below(path.as_bytes(), source.as_bytes());
         self.origin.missing.iter().any(is_in)
     }
 
@@ -195,7 +185,7 @@ impl Walk<'_> {
         self.boundaries.len() - 1
     }
 
-    fn tell_boundary(&mut self, boundary: usize) {
+    fn warn_of_boundary(&mut self, boundary: usize) {
         let (path, is_told) = &mut self.boundaries[boundary];
         if !std::mem::replace(is_told, true) {
             let path = show_path(path);
@@ -210,16 +200,4 @@ impl Walk<'_> {
 /// True if `inner` is on a different mount or subvolume from its parent directory `outer`.
 pub(super) fn begins_another(inner: &Stat, outer: &Stat) -> bool {
     !inner.is_same_mount(outer) || inner.dev != outer.dev
-}
-
-impl Deletion {
-    /// The stray's path below the target.
-    pub fn path(&self, items: &crate::restore::items::Items) -> Vec<u8> {
-        let mut path = if self.parent == ROOT { Vec::new() } else { items.path(self.parent) };
-        for name in self.below.iter().chain([&self.name]) {
-            path.push(b'/');
-            path.extend_from_slice(name);
-        }
-        path
-    }
 }

@@ -16,11 +16,12 @@
 
 mod vault;
 
+use std::hash::{BuildHasher as _, RandomState};
 use std::io;
 use std::ops::Range;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 
@@ -29,7 +30,7 @@ use crate::base::error_kind::chain;
 use crate::store::action::Action;
 use crate::store::archive::Archive;
 use crate::store::bandwidth::Bandwidth;
-use crate::store::clock::{Clock, within};
+use crate::store::clock::{Clock, RealClock, within};
 use crate::store::connections::Connections;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -73,7 +74,7 @@ pub struct RemoteStore {
     upload: Option<Bandwidth>,
     download: Option<Bandwidth>,
     has_answered: AtomicBool,
-    has_told: AtomicBool,
+    has_notified: AtomicBool,
 }
 
 #[derive(Debug)]
@@ -112,7 +113,7 @@ impl RemoteStore {
             clock,
             random,
             has_answered: AtomicBool::new(false),
-            has_told: AtomicBool::new(false),
+            has_notified: AtomicBool::new(false),
         }
     }
 
@@ -166,7 +167,7 @@ impl RemoteStore {
         }
         if !matches!(result, Err(StoreError::Io { .. })) {
             self.has_answered.store(true, Ordering::Relaxed);
-            self.has_told.store(false, Ordering::Relaxed);
+            self.has_notified.store(false, Ordering::Relaxed);
         }
         connection.leave(&result);
         result
@@ -179,7 +180,7 @@ impl RemoteStore {
         received: fn(&T) -> u64,
         operation: impl Fn() -> StoreFuture<'a, T> + Send + 'a,
     ) -> StoreFuture<'a, T> {
-        self.tell_if_silent(Box::pin(async move {
+        self.notify_if_slow(Box::pin(async move {
             let mut tries = self.tries();
             loop {
                 let begun = operation();
@@ -220,7 +221,7 @@ impl RemoteStore {
     }
 
     /// Runs `work`, and notifies the user if the store's first answer is slow to arrive.
-    fn tell_if_silent<'a, T: Send + 'a>(&'a self, mut work: StoreFuture<'a, T>) -> StoreFuture<'a, T> {
+    fn notify_if_slow<'a, T: Send + 'a>(&'a self, mut work: StoreFuture<'a, T>) -> StoreFuture<'a, T> {
         if self.has_answered.load(Ordering::Relaxed) {
             return work;
         }
@@ -229,16 +230,16 @@ impl RemoteStore {
                 return done;
             }
             if !self.has_answered.load(Ordering::Relaxed) {
-                self.tell(|| format!("waiting for {}, which has not answered yet", self.location()));
+                self.notify(|| format!("waiting for {}, which has not answered yet", self.location()));
             }
             work.await
         })
     }
 
     /// Notifies the user, at most once until the store answers again.
-    fn tell(&self, text: impl FnOnce() -> String) {
+    fn notify(&self, text: impl FnOnce() -> String) {
         if let Some(notice) =
-            self.tuning.notice.as_ref().filter(|_| !self.has_told.swap(true, Ordering::Relaxed))
+            self.tuning.notice.as_ref().filter(|_| !self.has_notified.swap(true, Ordering::Relaxed))
         {
             (notice.0)(&text());
         }
@@ -338,7 +339,7 @@ impl Attempts<'_> {
         }
         if has_answered && passed >= SILENCE_MAX && matches!(error, StoreError::Io { .. }) {
             let limit = duration::spell(tuning.retry_deadline);
-            self.store.tell(|| format!("{}; trying again for up to {limit}", chain(error)));
+            self.store.notify(|| format!("{}; trying again for up to {limit}", chain(error)));
         }
         self.made += 1;
         tuning.counters.note(|counts| {
@@ -387,7 +388,7 @@ impl Store for RemoteStore {
 
     fn create<'a>(&'a self, key: &'a Key, body: Bytes) -> StoreFuture<'a, ()> {
         let task = self.sending(Action::Create, key, &body);
-        self.tell_if_silent(Box::pin(async move {
+        self.notify_if_slow(Box::pin(async move {
             let mut tries = self.tries();
             let mut doubt: Option<StoreError> = None;
             loop {
@@ -459,6 +460,22 @@ impl Store for RemoteStore {
         let (task, deleting) = (self.task(Action::Delete, "objects", 0), self.inner.delete_batch(keys)?);
         Some(Box::pin(async move { self.attempt(&task, &self.tries(), deleting, nothing).await }))
     }
+}
+
+pub fn wrap(backend: Arc<dyn Store>, tuning: &Tuning) -> Arc<dyn Store> {
+    let random = Random::seeded(RandomState::new().hash_one(0u8));
+    Arc::new(RemoteStore::new(backend, tuning.clone(), Arc::new(RealClock(Instant::now())), random))
+}
+
+/// Like [`wrap`], with another clock and seed.
+#[cfg(test)]
+pub fn wrap_with(
+    backend: Arc<dyn Store>,
+    tuning: &Tuning,
+    clock: Arc<dyn Clock>,
+    random: Random,
+) -> Arc<dyn Store> {
+    Arc::new(RemoteStore::new(backend, tuning.clone(), clock, random))
 }
 
 #[cfg(test)]

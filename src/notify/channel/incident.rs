@@ -6,7 +6,9 @@
 use serde_json::json;
 
 use crate::notify::channel::chat::text_at;
-use crate::notify::channel::{Attempt, Message, Verdict, cut_chars, json as json_body, judge, percent, said};
+use crate::notify::channel::{
+    Attempt, Message, Verdict, cut_chars, json as json_body, judge, percent, response_text,
+};
 use crate::notify::event::{Action, Severity};
 use crate::notify::model::SecretSource;
 use crate::sys::http::HttpRequest;
@@ -41,7 +43,7 @@ pub fn pagerduty(
     let mut body = json!({
         "routing_key": key.expose(),
         "event_action": action,
-        "dedup_key": message.matter(PAGERDUTY_KEY_MAX_BYTES),
+        "dedup_key": message.problem_key(PAGERDUTY_KEY_MAX_BYTES),
     });
     if action == "trigger" {
         body["payload"] = json!({
@@ -75,7 +77,7 @@ pub fn opsgenie(
 ) -> Result<Verdict, Verdict> {
     let (base, key) = (attempt.base(url)?, attempt.secret(key)?);
     let event = message.event;
-    let alias = message.matter(OPSGENIE_ALIAS_MAX_BYTES);
+    let alias = message.problem_key(OPSGENIE_ALIAS_MAX_BYTES);
     let on_alert = |verb: &str| format!("{base}/v2/alerts/{}/{verb}?identifierType=alias", percent(&alias));
     let by =
         json!({ "source": event.host, "user": "lifeboat", "note": cut_chars(&message.words.title, 1000) });
@@ -106,7 +108,7 @@ pub fn opsgenie(
     let answer = attempt.ask(&json_body(request, &body))?;
     // If somebody has already closed and deleted the alert, there is nothing left to do.
     if answer.status == 404 && matches!(message.action, Action::Acknowledge | Action::Resolve) {
-        return Ok(Verdict::Delivered(Some(said(&answer))));
+        return Ok(Verdict::Delivered(Some(response_text(&answer))));
     }
     Ok(match judge(&answer, message.now) {
         Verdict::Delivered(_) => Verdict::Delivered(text_at(&answer, &["requestId"])),

@@ -1,18 +1,17 @@
 //! Executes one step.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 
 use crate::base::error_kind::chain;
 use crate::plan::apply::commands::{self, Runner};
-use crate::plan::apply::log::{self, BegunDisk, Completion, Line};
+use crate::plan::apply::log::{BegunDisk, Completion, Line};
 use crate::plan::apply::sandbox::Confinement;
-use crate::plan::apply::{Context, disks, keep, probes, sandbox};
+use crate::plan::apply::shared::{Shared, lock};
+use crate::plan::apply::{disks, keep, probes, sandbox};
 use crate::plan::artefact::{Files, Step, Work};
 use crate::plan::build::forecast::{load_of, place_of};
-use crate::plan::error::PlanError;
 use crate::plan::error::StepError;
 use crate::plan::file::model::TargetKind;
 use crate::plan::files;
@@ -24,47 +23,29 @@ use crate::restore::plan::plan as plan_restore;
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::restore::summary::RestoreSummary;
 use crate::sys::disk;
-use crate::sys::journal::Journal;
 use crate::sys::mounts;
 use crate::sys::process::boot_id;
 use crate::sys::target::{Target, TargetDir};
-use crate::system::action::{
-    Action, Bindings, Check, CommandLine, Operation, Place, Stage, TargetDisk, Unbound,
-};
+use crate::system::action::{Action, Check, CommandLine, Operation, Place, Stage, TargetDisk};
 use crate::text::format::counted;
 
 /// Maximum failed files listed by name.
-const TOLD: usize = 5;
-
-/// State and services that all steps of a run share.
-pub struct Shared<'a> {
-    pub context: &'a Context<'a>,
-    pub run: String,
-    /// The namespaces that isolate a sandbox's commands, created when the first command runs.
-    pub confinement: Mutex<Option<Arc<Confinement>>>,
-    /// The current device nodes of target disks.
-    pub bindings: Mutex<Bindings>,
-    /// Devices and mounts to be released at the end.
-    pub attached: Mutex<Vec<String>>,
-    /// The target disks that any session of this run has started to overwrite, keyed by name.
-    pub begun_disks: Mutex<BTreeMap<String, BegunDisk>>,
-    /// The steps of this session that could not restore every entry exactly.
-    pub incomplete: Mutex<BTreeSet<String>>,
-    /// The steps that `--repeat` selects.
-    pub repeat: BTreeSet<String>,
-    /// The durable journal of intents and outcomes.
-    pub journal: Arc<Mutex<Journal>>,
-}
+const LISTED_MAX: usize = 5;
 
 /// How a step was completed and how much work it took.
-pub struct Acted {
+pub struct StepResult {
     pub how: Completion,
     pub observation: Option<Observation>,
 }
 
 impl Shared<'_> {
     /// Executes `step`, or its fallback `instead`. `in_doubt` means an earlier attempt was interrupted.
-    pub fn act(&self, step: &Step, instead: Option<&Action>, in_doubt: bool) -> Result<Acted, StepError> {
+    pub fn act(
+        &self,
+        step: &Step,
+        instead: Option<&Action>,
+        in_doubt: bool,
+    ) -> Result<StepResult, StepError> {
         let begun = Instant::now();
         let content = &self.context.plan.content;
         if in_doubt {
@@ -90,7 +71,7 @@ impl Shared<'_> {
             load,
             seconds: begun.elapsed().as_secs_f64(),
         });
-        Ok(Acted { how, observation })
+        Ok(StepResult { how, observation })
     }
 
     fn action(&self, step: &Step, action: &Action, in_doubt: bool) -> Result<Completion, StepError> {
@@ -156,10 +137,6 @@ impl Shared<'_> {
         Ok(command.is_accepted(&finished) && text.is_none_or(|text| finished.text().trim() == text.trim()))
     }
 
-    pub fn note(&self, line: &Line) -> Result<(), PlanError> {
-        log::note(&self.journal, self.context.clock, line)
-    }
-
     /// A runner for the commands of `step` or of the cleanup, inside the sandbox if there is one.
     pub fn runner<'s>(&'s self, step: Option<&'s Step>) -> Result<Runner<'s>, StepError> {
         let makes_it = step.is_some_and(|step| step.component == sandbox::COMPONENT);
@@ -169,12 +146,12 @@ impl Shared<'_> {
 
     /// A runner for commands on the host itself, regardless of the target.
     fn outside<'s>(&'s self, step: Option<&'s Step>) -> Runner<'s> {
-        Runner { shared: self, step, confinement: None, heeds_interrupt: true }
+        Runner { shared: self, step, confinement: None, is_interruptible: true }
     }
 
     /// A runner for undoing volatile steps. It ignores interrupts and runs outside any sandbox.
     pub fn at_the_end(&self) -> Runner<'_> {
-        Runner { heeds_interrupt: false, ..self.outside(None) }
+        Runner { is_interruptible: false, ..self.outside(None) }
     }
 
     /// The namespaces for the plan's commands; `None` unless the target is a sandbox. They are created on
@@ -190,11 +167,6 @@ impl Shared<'_> {
             *confinement = Some(Arc::new(Confinement::start(&target.root)?));
         }
         Ok(confinement.clone())
-    }
-
-    /// Replaces the names of target disks in `command` with their device nodes.
-    pub fn bound(&self, command: &CommandLine) -> Result<CommandLine, Unbound> {
-        lock(&self.bindings).command(command)
     }
 
     /// Rechecks that every disk `action` destroys may be overwritten, and is still at the device node that
@@ -276,7 +248,7 @@ impl Shared<'_> {
         let source = RepositorySource::new(context.indexed)?;
         let origin = origin_of(&self.outside(Some(step)).snapshot()?)?;
         // Each step has its own journals, so that two steps never share one.
-        let state = keep::passing(context.state_dir, &context.plan.id);
+        let state = keep::journals_of_run(context.state_dir, &context.plan.id);
         let mut options = files::options(root, files, &state, context.indexed, context.memory_limit);
         if context.plan.content.target.kind == TargetKind::Sandbox && !files::takes_devices(root.as_ref())? {
             options.without_devices = true;
@@ -291,10 +263,10 @@ impl Shared<'_> {
         let done = execute(&source, &planned, &options, context.monitor, context.interrupt);
         let summary = done.map_err(restore_failure)?;
         judge(&summary)?;
-        for warning in summary.warnings.iter().take(TOLD) {
+        for warning in summary.warnings.iter().take(LISTED_MAX) {
             context.operator.note(&format!("{}: {warning}", step.id));
         }
-        for entry in summary.incomplete.iter().take(TOLD) {
+        for entry in summary.incomplete.iter().take(LISTED_MAX) {
             context.operator.note(&format!("{}: {} is incomplete: {}", step.id, entry.path, entry.why));
         }
         if summary.incomplete_count > 0 {
@@ -308,11 +280,6 @@ impl Shared<'_> {
             requests: counts.requests,
         })
     }
-}
-
-/// Locks `mutex`. The values stay valid even if a thread panicked.
-pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Refuses to repeat a step while programs from an interrupted run are still working on it.
@@ -342,7 +309,7 @@ fn judge(summary: &RestoreSummary) -> Result<(), StepError> {
         .failed
         .iter()
         .chain(&summary.refusals)
-        .take(TOLD)
+        .take(LISTED_MAX)
         .map(|failure| format!("{}: {}", failure.path, failure.why))
         .collect();
     let count = summary.failed.len() as u64 + summary.refused;

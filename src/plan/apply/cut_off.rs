@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use crate::base::time::Timestamp;
-use crate::plan::apply::keep::{listed, open_journal};
+use crate::plan::apply::keep::open_journal;
 use crate::plan::apply::log::{self, Past};
+use crate::plan::apply::record::listed;
 use crate::plan::apply::{directory, keep};
 use crate::plan::artefact::Plan;
 use crate::plan::error::PlanError;
@@ -48,7 +49,7 @@ pub fn give_up(state_dir: &Path, id: &str) -> Result<(), PlanError> {
         return Ok(());
     }
     match log::open(&path, id)?.1 {
-        Some(past) => drop(log::put_away(&path, &past.run)?),
+        Some(past) => drop(log::archive_journal(&path, &past.run)?),
         None => remove_if_present(&path).map_err(PlanError::Journal)?,
     }
     keep::end(state_dir, id)

@@ -14,13 +14,13 @@ use std::time::SystemTime;
 use serde::Deserialize;
 
 use crate::plan::apply::directory;
-use crate::plan::apply::record::{RunRecord, read_one};
+use crate::plan::apply::record::{RunRecord, listed, read_one, runs};
 use crate::plan::error::PlanError;
 use crate::sys::error::SysError;
 use crate::sys::file::read_bounded;
 
 /// Runs kept per plan name. This is enough for predictions, which use the newest runs.
-pub const RUNS_KEPT: usize = 50;
+const RUNS_KEPT: usize = 50;
 /// Built plans kept per plan name.
 pub const PLANS_KEPT: usize = 100;
 /// Maximum size of a built plan that is read to find its name.
@@ -30,7 +30,7 @@ pub const ID_LEN: usize = 64;
 const SHORT_LEN: usize = 12;
 
 /// The directory for the restore journals of a run in progress.
-pub fn passing(state_dir: &Path, plan: &str) -> PathBuf {
+pub fn journals_of_run(state_dir: &Path, plan: &str) -> PathBuf {
     directory(state_dir).join(&plan[..SHORT_LEN.min(plan.len())])
 }
 
@@ -41,7 +41,7 @@ pub fn open_journal(state_dir: &Path, plan: &str) -> PathBuf {
 
 /// Removes files that only an unfinished run needs.
 pub fn end(state_dir: &Path, plan: &str) -> Result<(), PlanError> {
-    gone(fs::remove_dir_all(passing(state_dir, plan)), &passing(state_dir, plan))
+    gone(fs::remove_dir_all(journals_of_run(state_dir, plan)), &journals_of_run(state_dir, plan))
 }
 
 /// Removes all but the newest runs of the plan `name`.
@@ -64,11 +64,11 @@ pub fn prune_runs(state_dir: &Path, name: &str) -> Result<(), PlanError> {
 /// The only part of a built plan that is read here.
 #[derive(Deserialize)]
 struct PlanName {
-    content: CalledContent,
+    content: PlanNameContent,
 }
 
 #[derive(Deserialize)]
-struct CalledContent {
+struct PlanNameContent {
     name: String,
 }
 
@@ -114,31 +114,6 @@ fn applied(state_dir: &Path) -> Result<BTreeSet<String>, PlanError> {
 pub fn plan_of(path: &Path) -> Option<&str> {
     let id = path.file_name()?.to_str()?.strip_suffix(".json")?;
     (id.len() == ID_LEN && id.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(id)
-}
-
-/// The records of runs, oldest first.
-pub fn runs(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
-    let is_run = |path: &PathBuf| {
-        let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        name.starts_with("run-") && name.ends_with(".json")
-    };
-    // Run ids start with a timestamp, so name order is chronological.
-    Ok(listed(state_dir)?.into_iter().filter(is_run).collect())
-}
-
-/// The sorted contents of the plans directory; empty if it does not exist.
-pub fn listed(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
-    let root = directory(state_dir);
-    let failed = |error| PlanError::Look(SysError::at("list", &root, error));
-    let entries = match fs::read_dir(&root) {
-        Ok(entries) => entries,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
-        Err(error) => return Err(failed(error)),
-    };
-    let paths: Result<Vec<PathBuf>, _> = entries.map(|entry| entry.map(|entry| entry.path())).collect();
-    let mut paths = paths.map_err(failed)?;
-    paths.sort();
-    Ok(paths)
 }
 
 fn gone(removed: io::Result<()>, path: &Path) -> Result<(), PlanError> {
@@ -208,13 +183,13 @@ mod tests {
         create_private_dir(&plans).unwrap();
         (0..PLANS_KEPT + 4).for_each(|number| built(&plans, number, "web"));
         touch(&open_journal(dir.path(), &id(0)), "");
-        fs::create_dir(passing(dir.path(), &id(1))).unwrap();
+        fs::create_dir(journals_of_run(dir.path(), &id(1))).unwrap();
         record(&plans, "0000-a", &id(2), "web");
         let removed = prune_plans(dir.path(), "web").unwrap();
         assert_eq!(removed, [id(1), id(3)]);
         let there = |number: usize| plans.join(format!("{}.json", id(number))).exists();
         assert!(there(0) && !there(1) && there(2) && !there(3) && there(4));
-        assert!(!passing(dir.path(), &id(1)).exists());
+        assert!(!journals_of_run(dir.path(), &id(1)).exists());
     }
 
     #[test]

@@ -12,9 +12,10 @@ use crate::plan::apply::log::Line;
 use crate::plan::artefact::Step;
 use crate::plan::error::PlanError;
 use crate::repo::read::IndexedRepository;
-use crate::restore::cold::{ColdCounts, Warming, find, warm};
+use crate::restore::cold::{ColdCounts, find};
 use crate::restore::repository::RepositorySource;
 use crate::restore::source::{PackRef, Source as _};
+use crate::restore::warming::{Warming, warm};
 
 /// Warms up everything that `steps` read; returns whether that was necessary. `note` writes to the journal.
 pub fn see<'s>(
@@ -26,7 +27,7 @@ pub fn see<'s>(
     let names: BTreeSet<PackName> = steps.flat_map(Step::packs).map(|used| used.pack).collect();
     let source = RepositorySource::new(indexed)?;
     let has_command = warming.is_some_and(|warming| warming.command.is_some());
-    if names.is_empty() || !source.tells_warmth() && !has_command {
+    if names.is_empty() || !source.reports_warmth() && !has_command {
         return Ok(false);
     }
     let rows = indexed.index().packs();
@@ -34,7 +35,7 @@ pub fn see<'s>(
     let read: Vec<PackRef> = rows.map(|row| PackRef { name: row.name, sealed_len: row.sealed_len }).collect();
     let mut cold = find(&source, &read)?;
     let counts = ColdCounts::of(&cold);
-    if counts.packs == 0 && source.tells_warmth() {
+    if counts.packs == 0 && source.reports_warmth() {
         return Ok(false);
     }
     let Some(warming) = warming else { return Err(PlanError::Cold { counts }) };

@@ -5,6 +5,7 @@ use std::time::Duration;
 use serde_json::Value;
 
 use crate::crypto::derive::random_bytes;
+use crate::runbook::engine::act::Done;
 use crate::runbook::engine::condition::Unmet;
 use crate::runbook::engine::describe::describe;
 use crate::runbook::engine::program::survivors;
@@ -17,45 +18,6 @@ use crate::runbook::state::{Progress, SKIPPED_IN_DRILL, StepState};
 
 /// How long to wait for a program that is still running after its run was interrupted.
 const SURVIVORS_LIMIT: Duration = Duration::from_secs(60);
-
-/// The result of an action.
-pub enum Done {
-    /// The action succeeded.
-    Well {
-        output: Value,
-        /// The exit status or HTTP status.
-        status: Option<i64>,
-        /// The person who decided the outcome.
-        by: Option<String>,
-    },
-    /// The action failed.
-    Badly {
-        error: String,
-        /// The exit status or HTTP status.
-        status: Option<i64>,
-        by: Option<String>,
-        /// Whether another attempt may succeed.
-        may_retry: bool,
-    },
-    /// The step has not ended, and the run should stop.
-    Not(Flow),
-}
-
-impl Done {
-    pub fn well(output: impl Into<Value>) -> Self {
-        Self::Well { output: output.into(), status: None, by: None }
-    }
-
-    /// A retryable failure.
-    pub fn badly(error: impl Into<String>) -> Self {
-        Self::Badly { error: error.into(), status: None, by: None, may_retry: true }
-    }
-
-    /// A permanent failure.
-    pub fn never(error: impl Into<String>) -> Self {
-        Self::Badly { error: error.into(), status: None, by: None, may_retry: false }
-    }
-}
 
 impl Engine<'_> {
     /// Runs or resumes a step, and returns how the run continues.
@@ -82,7 +44,7 @@ impl Engine<'_> {
             Some(Progress::Ended(StepEnd::Failed)) if retries => {
                 match self.log.with(|state| state.decisions.get(&path).cloned()) {
                     Some(told) if told.deed == OperatorAction::Done => {
-                        return self.take_for_done(&path, "a person", Some(&told));
+                        return self.mark_done(&path, "a person", Some(&told));
                     }
                     _ => attempts = 0,
                 }
@@ -132,15 +94,15 @@ impl Engine<'_> {
             }
             is_waiting = false;
             let (error, status, by, may_retry) = match self.act(scope, step, path)? {
-                Done::Not(flow) => return Ok(flow),
-                Done::Well { output, status, by } => {
-                    let untold = output.get("not_told").filter(|_| matches!(step.action, Action::Notify(_)));
-                    let error = untold.and_then(Value::as_str).map(str::to_owned);
+                Done::Unfinished(flow) => return Ok(flow),
+                Done::Succeeded { output, status, by } => {
+                    let unknown = output.get("not_told").filter(|_| matches!(step.action, Action::Notify(_)));
+                    let error = unknown.and_then(Value::as_str).map(str::to_owned);
                     let (step, end) = (path.to_owned(), StepEnd::Done);
                     self.log.write(Record::Ended { step, end, output, status, error, by })?;
                     return Ok(Flow::On);
                 }
-                Done::Badly { error, status, by, may_retry } => (error, status, by, may_retry),
+                Done::Failed { error, status, by, may_retry } => (error, status, by, may_retry),
             };
             if may_retry && attempts <= step.retry.count {
                 let wait = wait_before(step, attempts);
@@ -208,7 +170,7 @@ impl Engine<'_> {
     }
 
     /// Marks a step as done, on the word of a person or its check. A person may supply the output.
-    fn take_for_done(&self, path: &str, how: &str, told: Option<&Answer>) -> Result<Flow, RunbookError> {
+    fn mark_done(&self, path: &str, how: &str, told: Option<&Answer>) -> Result<Flow, RunbookError> {
         self.log.write(Record::Settled { step: path.to_owned(), done: true, how: how.to_owned() })?;
         self.log.write(Record::Ended {
             step: path.to_owned(),
@@ -238,7 +200,7 @@ impl Engine<'_> {
         };
         match self.log.with(|state| state.decisions.get(path).cloned()) {
             Some(told) if told.deed == OperatorAction::Done => {
-                self.take_for_done(path, "a person", Some(&told))?;
+                self.mark_done(path, "a person", Some(&told))?;
                 return Ok(Settled::Done);
             }
             Some(_) => {
@@ -252,18 +214,18 @@ impl Engine<'_> {
         // A step is never started while its earlier processes are still running, whatever the check says.
         match checked {
             Some(Ok(Ok(()))) => {
-                self.take_for_done(path, "its check", None)?;
+                self.mark_done(path, "its check", None)?;
                 return Ok(Settled::Done);
             }
-            Some(Ok(Err(Unmet::NotSo(_)))) if alive.is_empty() => {
+            Some(Ok(Err(Unmet::False(_)))) if alive.is_empty() => {
                 settled(false, "its check")?;
                 return Ok(Settled::Repeat);
             }
-            None | Some(Ok(Err(Unmet::Untold(_)))) if step.may_repeat() && alive.is_empty() => {
+            None | Some(Ok(Err(Unmet::Unknown(_)))) if step.may_repeat() && alive.is_empty() => {
                 settled(false, "it may be repeated")?;
                 return Ok(Settled::Repeat);
             }
-            Some(Ok(Err(Unmet::Untold(why)))) => remark = format!("; its check was inconclusive: {why}"),
+            Some(Ok(Err(Unmet::Unknown(why)))) => remark = format!("; its check was inconclusive: {why}"),
             _ => {}
         }
         let why = format!("{}{remark}", unseen(&alive));

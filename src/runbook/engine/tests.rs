@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 
 use serde_json::Value;
 
-use super::{Context, Reached, carry_out};
+use super::{Context, Reached, execute};
 use crate::base::monitor::Interrupt;
 use crate::base::role::Role;
 use crate::base::secret::SecretText;
@@ -33,7 +33,7 @@ const HEAD: &str = "schema = \"lifeboat.runbook/1\"\ntitle = \"t\"\n";
 struct Blind;
 
 impl Watcher for Blind {
-    fn saw(&self, _entry: &Entry, _state: &RunState) {}
+    fn on_entry(&self, _entry: &Entry, _state: &RunState) {}
 
     fn note(&self, _text: &str) {}
 }
@@ -71,7 +71,7 @@ struct Crashing {
 }
 
 impl Watcher for Crashing {
-    fn saw(&self, _entry: &Entry, _state: &RunState) {
+    fn on_entry(&self, _entry: &Entry, _state: &RunState) {
         if self.seen.fetch_add(1, Ordering::SeqCst) + 1 == self.at {
             panic!("a crash, as the test wants it");
         }
@@ -136,7 +136,7 @@ impl World {
             inbox: self.runs.inbox(run),
             is_patient,
         };
-        carry_out(journal, state, &context).unwrap()
+        execute(journal, state, &context).unwrap()
     }
 
     /// A child of another test holds the lock of whatever was open when it was made, until it is a program.

@@ -21,7 +21,7 @@ use crate::system::database::rdb::Rdb;
 use crate::system::database::spec::Server;
 
 pub const FILE: &str = "dump.rdb";
-pub const CLIENTS: &[&str] = &["redis-cli", "valkey-cli"];
+const CLIENTS: &[&str] = &["redis-cli", "valkey-cli"];
 /// Default time limit for BGSAVE.
 const SAVE_LIMIT: Duration = Duration::from_secs(3600);
 /// How often to check whether BGSAVE has finished.
@@ -116,8 +116,8 @@ impl Source {
         let server = self.query(client, &["INFO", "server"])?;
         let version = info(&server, "valkey_version").or_else(|| info(&server, "redis_version"));
         let Some(version) = version else {
-            let said = server.lines().next().unwrap_or_default();
-            return Err(ContributeError(format!("{client} cannot reach the server: {said}")));
+            let first_line = server.lines().next().unwrap_or_default();
+            return Err(ContributeError(format!("{client} cannot reach the server: {first_line}")));
         };
         into.version = Some(version);
         let keyspace = self.query(client, &["INFO", "keyspace"])?;

@@ -2,13 +2,14 @@
 //!
 //! Each layer is created once. Activation does not persist, so every run that needs a layer repeats it.
 
-use crate::system::action::{Action, Check, CommandLine, Stage, Stdin};
+use crate::system::action::{Action, Check, CommandLine, Stdin};
 use crate::system::model::DIRECTORY;
 use crate::system::model::storage::content::{Content, Luks};
 use crate::system::model::storage::{Device, DeviceKind, Opened, Raid};
-use crate::system::rebuild::bare_metal::Rebuild;
+use crate::system::rebuild::actions::{activation, made, ours};
 use crate::system::rebuild::error::RebuildError;
 use crate::system::rebuild::lvm;
+use crate::system::rebuild::request::Rebuild;
 use crate::system::rebuild::stack::Stack;
 
 pub(super) fn plan(stack: &Stack<'_>, rebuild: &mut Rebuild) -> Result<(), RebuildError> {
@@ -59,35 +60,6 @@ const OPENED: &str = "{ at=$(cryptsetup status \"$0\" | sed -n 's/^ *device: *//
                       test \"$(readlink -f \"$at\" || echo \"$at\")\" = \
                       \"$(readlink -f \"$1\" || echo \"$1\")\"; }";
 
-/// A persistent action in the `Disks` stage, which runs only once.
-pub(super) fn made(
-    stack: &Stack<'_>,
-    device: &Device,
-    id: String,
-    title: String,
-    commands: Vec<CommandLine>,
-) -> Action {
-    Action { destroys: stack.targets(&device.key), ..Action::new(id, title, Stage::Disks, commands) }
-}
-
-/// A volatile action that activates what `made` created, and is released at the end of the run.
-pub(super) fn brought_up(id: String, title: String, made: &Action, commands: Vec<CommandLine>) -> Action {
-    let needs = vec![made.id.clone()];
-    Action { volatile: true, needs, ..Action::new(id, title, Stage::Disks, commands) }
-}
-
-/// A shell command that evaluates `test` with `words` as arguments, and runs `then` if it passes. If `then`
-/// is empty, the command just returns the test's status. This keeps same-named devices of the running machine
-/// from being released or mistaken for finished work.
-pub(super) fn ours(test: &str, then: &str, words: &[&str]) -> CommandLine {
-    let script = match then {
-        "" => test.to_owned(),
-        then => format!("if {test}; then {then}; fi"),
-    };
-    let fixed = ["sh".to_owned(), "-c".to_owned(), script];
-    CommandLine::new(fixed.into_iter().chain(words.iter().map(|word| (*word).to_owned())))
-}
-
 fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2], RebuildError> {
     if !raid.level.starts_with("raid") && raid.level != "linear" {
         return Err(unknown(device, &format!("an array of the level {}", raid.level)));
@@ -118,7 +90,7 @@ fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2],
     let mut slots = vec!["missing".to_owned(); raid.devices as usize];
     let mut spares = Vec::new();
     for (place, key) in device.parents.iter().enumerate() {
-        let Some(member) = stack.storage().device(key).filter(|_| stack.comes_back(key)) else { continue };
+        let Some(member) = stack.storage().device(key).filter(|_| stack.is_rebuilt(key)) else { continue };
         needs.push(stack.ready(key));
         let role = raid.members.iter().find(|member| member.device == *key).map(|member| member.role);
         match role.unwrap_or(Some(place as u32)).and_then(|role| slots.get_mut(role as usize)) {
@@ -147,7 +119,7 @@ fn array(stack: &Stack<'_>, device: &Device, raid: &Raid) -> Result<[Action; 2],
     let assemble = Action {
         check: Some(exists),
         release: vec![ours(ASSEMBLED, "mdadm --stop \"$0\"", &own)],
-        ..brought_up(id, title, &create, vec![CommandLine::new(assemble)])
+        ..activation(id, title, &create, vec![CommandLine::new(assemble)])
     };
     Ok([create, assemble])
 }
@@ -195,7 +167,7 @@ fn container(
     let open = Action {
         check: Some(Check::Succeeds(ours(OPENED, "", &[name, &node]))),
         release: vec![ours(OPENED, "cryptsetup close \"$0\"", &[name, &node])],
-        ..brought_up(id, title, &create, vec![open])
+        ..activation(id, title, &create, vec![open])
     };
     [create, open]
 }

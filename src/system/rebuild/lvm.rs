@@ -7,8 +7,8 @@
 use crate::system::action::{Action, Check, CommandLine};
 use crate::system::model::storage::content::{Content, PhysicalVolume, VolumeGroup};
 use crate::system::model::storage::{Device, DeviceKind, LogicalVolume};
+use crate::system::rebuild::actions::{activation, made, ours};
 use crate::system::rebuild::error::RebuildError;
-use crate::system::rebuild::layers::{brought_up, made, ours};
 use crate::system::rebuild::stack::Stack;
 
 /// Internal volume types, which LVM creates as part of other volumes.
@@ -49,7 +49,7 @@ pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, Rebuil
     let holds = physical.iter().all(|(device, _)| stack.size(&device.key) >= device.size_bytes);
     let mut commands = match group.backup.as_deref().filter(|_| plain && holds && !has_snapshots) {
         Some(backup) => restored(stack, name, backup, &physical),
-        None => anew(stack, group, &physical, &volumes)?,
+        None => recreated(stack, group, &physical, &volumes)?,
     };
     commands.extend(grown(stack, group, &physical, &volumes));
     let on: Vec<String> = physical.iter().map(|(device, _)| stack.node(device)).collect();
@@ -73,7 +73,7 @@ pub(super) fn group(stack: &Stack<'_>, name: &str) -> Result<Vec<Action>, Rebuil
     let activate = Action {
         check: Some(Check::Succeeds(check)),
         release: vec![ours(ON_TARGETS, "vgchange --activate n \"$0\"", &own)],
-        ..brought_up(id, title, &create, commands)
+        ..activation(id, title, &create, commands)
     };
     Ok(vec![create, activate])
 }
@@ -113,7 +113,7 @@ fn restored(
     commands
 }
 
-fn anew(
+fn recreated(
     stack: &Stack<'_>,
     group: &VolumeGroup,
     physical: &[(&Device, &PhysicalVolume)],
@@ -145,12 +145,12 @@ fn anew(
         if INNER.contains(&volume.segment_type.as_str()) {
             continue;
         }
-        commands.push(volume_anew(device, volume)?);
+        commands.push(create_volume(device, volume)?);
     }
     Ok(commands)
 }
 
-fn volume_anew(device: &Device, volume: &LogicalVolume) -> Result<CommandLine, RebuildError> {
+fn create_volume(device: &Device, volume: &LogicalVolume) -> Result<CommandLine, RebuildError> {
     let size = format!("{}b", device.size_bytes);
     let mut argv: Vec<String> = ["lvcreate", "--yes", "--wipesignatures", "y"].map(Into::into).to_vec();
     argv.extend(["--name".to_owned(), volume.name.clone()]);

@@ -1,14 +1,14 @@
 //! `lifeboat plan apply`: applies a plan.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::plan::ApplyArgs;
-use crate::cli::commands::plan::build::of_file;
+use crate::cli::commands::plan::build::{holds, of_file};
 use crate::cli::commands::plan::operator::People;
-use crate::cli::context::{Context, RepositoryChoice};
-use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::context::Context;
+use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::notifying::{self, Activity};
 use crate::cli::opening;
 use crate::plan::apply::record::{Outcome as RunOutcome, RunRecord};
@@ -16,18 +16,17 @@ use crate::plan::apply::{Context as RunContext, Options, apply, choose};
 use crate::plan::artefact::Plan;
 use crate::plan::explain::{estimate, verdict};
 use crate::plan::forecast::State;
-use crate::plan::{explain, shelf};
+use crate::plan::{explain, saved};
 use crate::sys::clock::SystemClock;
-use crate::sys::file::absolute;
 use crate::text::{escape, format};
 
 /// Runs the command, and sends notifications as for a restore with the plan's name.
 pub fn run(args: &ApplyArgs, context: &Context) -> CommandResult {
     let state_dir = context.state_dir()?;
     let plan = match &args.plan {
-        None => shelf::newest(&state_dir)?,
+        None => saved::newest(&state_dir)?,
         Some(path) if is_plan_file(path) => of_file(path, args.restart, context)?,
-        Some(path) => shelf::find(&state_dir, path)?,
+        Some(path) => saved::find(&state_dir, path)?,
     };
     let options = options(args);
     if args.dry_run {
@@ -37,7 +36,7 @@ pub fn run(args: &ApplyArgs, context: &Context) -> CommandResult {
     let mut activity = Activity { name: plan.content.name.clone(), ..of_repository };
     activity.fact("plan", plan.short());
     notifying::reported(context, activity, |activity| {
-        carry_out(args, context, &plan, &options, &mut activity.found)
+        execute(args, context, &plan, &options, &mut activity.found)
     })
 }
 
@@ -47,7 +46,7 @@ fn is_plan_file(path: &Path) -> bool {
 }
 
 /// Applies the plan; errors are also written to `found`, for notifications.
-fn carry_out(
+fn execute(
     args: &ApplyArgs,
     context: &Context,
     plan: &Plan,
@@ -128,16 +127,6 @@ fn options(args: &ApplyArgs) -> Options {
         repeat: args.repeat.clone(),
         once: args.once.clone(),
     }
-}
-
-/// Local directories that the restore depends on: the repository, and Lifeboat's state and cache.
-pub fn holds(choice: Option<&RepositoryChoice>, context: &Context) -> Result<Vec<PathBuf>, Failure> {
-    let urls = choice.into_iter().flat_map(RepositoryChoice::urls);
-    let mut holds: Vec<PathBuf> =
-        urls.filter_map(crate::store::directory_of).map(|path| absolute(&path)).collect();
-    holds.push(absolute(&context.state_dir()?));
-    holds.push(absolute(&context.cache_dir()?));
-    Ok(holds)
 }
 
 fn dry_run(plan: &Plan, options: &Options, context: &Context) -> CommandResult {

@@ -1,13 +1,12 @@
 //! `lifeboat plan build`: builds a plan from a plan file.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::plan::BuildArgs;
-use crate::cli::commands::plan::apply::holds;
-use crate::cli::context::Context;
+use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{choosing, opening};
 use crate::plan::apply::cut_off::cut_off;
@@ -18,9 +17,9 @@ use crate::plan::build::{Context as BuildContext, build, hash};
 use crate::plan::explain::{cold, estimate, judgements};
 use crate::plan::file::check::check;
 use crate::plan::file::model::PlanFile;
-use crate::plan::shelf;
+use crate::plan::saved;
 use crate::sys::clock::SystemClock;
-use crate::sys::file::read_bounded;
+use crate::sys::file::{absolute, read_bounded};
 use crate::text::{escape, format};
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
@@ -50,7 +49,7 @@ pub fn of_file(path: &Path, restart: bool, context: &Context) -> Result<Plan, Fa
     let state_dir = context.state_dir()?;
     let hash = hash(&source);
     for run in cut_off(&state_dir).iter().rev().filter(|_| !restart) {
-        let plan = shelf::find(&state_dir, Path::new(&run.plan))?;
+        let plan = saved::find(&state_dir, Path::new(&run.plan))?;
         if plan.content.file == hash {
             let began = format::timestamp(run.began);
             context.output.note(&format!("continuing the run of {began}; --restart starts over"));
@@ -90,7 +89,7 @@ fn made(source: &str, file: &PlanFile, context: &Context) -> Result<Plan, Failur
     };
     let plan = build(&build_context)?;
     progress.finish();
-    let removed = shelf::put(&state_dir, &plan)?;
+    let removed = saved::put(&state_dir, &plan)?;
     for warning in &plan.forecast.warnings {
         context.output.note(&format!("warning: {}", escape::text(warning)));
     }
@@ -154,4 +153,14 @@ fn summary(plan: &Plan) -> String {
         text.push_str(&format!("{}\n", escape::text(&line)));
     }
     text
+}
+
+/// Local directories that the restore depends on: the repository, and Lifeboat's state and cache.
+pub fn holds(choice: Option<&RepositoryChoice>, context: &Context) -> Result<Vec<PathBuf>, Failure> {
+    let urls = choice.into_iter().flat_map(RepositoryChoice::urls);
+    let mut holds: Vec<PathBuf> =
+        urls.filter_map(crate::store::directory_of).map(|path| absolute(&path)).collect();
+    holds.push(absolute(&context.state_dir()?));
+    holds.push(absolute(&context.cache_dir()?));
+    Ok(holds)
 }

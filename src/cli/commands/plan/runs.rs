@@ -12,11 +12,11 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::opening;
 use crate::plan::apply::cut_off::{InterruptedRun, cut_off};
+use crate::plan::apply::directory;
 use crate::plan::apply::record::{self, RunRecord, read_one};
-use crate::plan::apply::{directory, keep};
 use crate::plan::error::PlanError;
 use crate::plan::evidence;
-use crate::repo::evidence::{EVIDENCE_PREFIX, few};
+use crate::repo::evidence::{EVIDENCE_PREFIX, summarise_ignored};
 use crate::repo::open::Repository;
 use crate::text::table::Table;
 use crate::text::{escape, format};
@@ -37,7 +37,7 @@ pub fn list(args: &RunsArgs, context: &Context) -> CommandResult {
     let records = if args.repository {
         signed(&repository(context)?, context)?
     } else {
-        let paths = keep::runs(&context.state_dir()?)?;
+        let paths = record::runs(&context.state_dir()?)?;
         paths.iter().filter_map(|path| read_one(path)).collect()
     };
     let unfinished = if args.repository { Vec::new() } else { cut_off(&context.state_dir()?) };
@@ -95,14 +95,14 @@ fn row(record: &RunRecord) -> impl Serialize {
 
 /// The signed records in the repository; an invalid one does not hide the others.
 fn signed(repository: &Repository, context: &Context) -> Result<Vec<RunRecord>, Failure> {
-    let told = |error| Failure::from(PlanError::Evidence(error));
+    let to_failure = |error| Failure::from(PlanError::Evidence(error));
     let (mut records, mut ignored) = (Vec::new(), Vec::new());
-    for run in evidence::runs(repository).map_err(told)? {
-        let last = evidence::last(repository, &run).map_err(told)?;
+    for run in evidence::runs(repository).map_err(to_failure)? {
+        let last = evidence::last(repository, &run).map_err(to_failure)?;
         records.extend(last.found.map(|found| found.record.body.record));
         ignored.extend(last.ignored);
     }
-    for what in few(ignored, EVIDENCE_PREFIX) {
+    for what in summarise_ignored(ignored, EVIDENCE_PREFIX) {
         context.output.warn(&format!("warning: {}", escape::text(&what)));
     }
     Ok(records)
@@ -176,13 +176,13 @@ pub fn verify(name: &str, context: &Context) -> CommandResult {
 
 /// Expands the prefix `name` to a unique run id, searching this machine and then the repository.
 fn whole(name: &str, context: &Context, state_dir: &Path) -> Result<String, Failure> {
-    let here = keep::runs(state_dir)?;
+    let here = record::runs(state_dir)?;
     let run = |path: &Path| path.file_stem()?.to_str()?.strip_prefix("run-").map(str::to_owned);
     let mut known: Vec<String> = here.iter().filter_map(|path| run(path)).collect();
     known.retain(|run| run.starts_with(name));
     if known.is_empty() {
-        let told = |error| Failure::from(PlanError::Evidence(error));
-        known = evidence::runs(&repository(context)?).map_err(told)?;
+        let to_failure = |error| Failure::from(PlanError::Evidence(error));
+        known = evidence::runs(&repository(context)?).map_err(to_failure)?;
         known.retain(|run| run.starts_with(name));
     }
     let hint = "`lifeboat plan runs` lists the runs of this machine, with --repository all signed ones";

@@ -10,8 +10,9 @@ use crate::cli::commands::database::restore::manifest_of;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::settings::database::DatabaseSettings;
+use crate::drill::prepare::database_of;
 use crate::drill::record::{Finding, Verdict};
-use crate::drill::rehearse::{database_of, left_out};
+use crate::drill::rehearse::left_out;
 use crate::drill::rescue::Host;
 use crate::drill::rescues::{Loading, loaded};
 use crate::repo::read::IndexedRepository;
@@ -138,7 +139,7 @@ fn compared(reading: &Reading<'_>, snapshot: &Snapshot, name: &str) -> Result<Re
     let mut again = Recomparison { differs: false, missing: Vec::new(), lacks: false, has_rows: false, rows };
     for action in actions.iter().filter(|action| action.id.contains(":verify")) {
         again.has_rows |= action.id.contains(":verify-rows:");
-        match load::carry_out(reading, snapshot, action, &secrets) {
+        match load::execute(reading, snapshot, action, &secrets) {
             Ok(_) => {}
             Err(failure) if is_absent(failure.message()) => {
                 again.missing.extend(action.id.split_once(":verify:").map(|(_, name)| name.to_owned()));

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::setup::steps::call;
+use crate::cli::commands::setup::call::call;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::scratch::Scratch;
@@ -49,7 +49,7 @@ pub fn compare(context: &Context) -> Result<(), Failure> {
             .map(OsString::from)
             .to_vec();
         words.push(scratch.path.clone().into());
-        words.extend(files.iter().flat_map(|file| ["--include".into(), pattern(file).into()]));
+        words.extend(files.iter().flat_map(|file| ["--include".into(), escape::glob(file).into()]));
         done(call(words, Input::Nothing, false, context)?, "restore")?;
         for file in &files {
             let back = read_bounded(&scratch.path.join(file.trim_start_matches('/')), FILE_MAX_BYTES)?;
@@ -97,9 +97,4 @@ fn some_files(job: &str, repository: &str, context: &Context) -> Result<Vec<Stri
     let files: Vec<String> = listed.lines().filter_map(path).collect();
     let every = files.len().div_ceil(FILES_MAX).max(1);
     Ok(files.into_iter().step_by(every).collect())
-}
-
-fn pattern(path: &str) -> String {
-    let special = |c: char| "\\*?[]{}!# ".contains(c);
-    path.chars().flat_map(|c| special(c).then_some('\\').into_iter().chain([c])).collect()
 }

@@ -1,13 +1,15 @@
 //! Finds the missing steps on this machine, and runs them.
 
 use std::ffi::OsString;
-use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
 use crate::cli::commands::bootstrap::destination;
 use crate::cli::commands::schedule;
 use crate::cli::commands::setup::answers::{Answers, MARK, NEVER, OwnKey, replacement_hook};
+use crate::cli::commands::setup::call::call;
+use crate::cli::commands::setup::key::recipient;
+use crate::cli::commands::setup::work::{Step, Work};
 use crate::cli::commands::setup::{Args, bucket, compare, expect_secrets, key, kit, replacement};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -19,51 +21,14 @@ use crate::crypto::x25519::Identity;
 use crate::health::record::Records;
 use crate::repo::config::ConfigError;
 use crate::sys::child::Ending;
-use crate::sys::command::{Finished, Input, Invocation};
-use crate::sys::error::SysError;
-use crate::sys::file::{atomic_write, create_private, create_private_dir, read_bounded};
+use crate::sys::command::Input;
+use crate::sys::file::{atomic_write, create_private, create_private_dir};
 use crate::text::escape;
 
 /// Marker file in the state directory, written once a test message has been delivered.
 const FIRST_MESSAGE: &str = "first-message";
-const IDENTITY_MAX_BYTES: u64 = 1 << 20;
 /// Exit statuses of a backup that is usable but incomplete.
 const IN_PART: [i32; 2] = [3, 6];
-/// Environment variables that would override the configured repository or key.
-const KEYS: [&str; 5] = [
-    "LIFEBOAT_REPO",
-    "LIFEBOAT_IDENTITY_FILE",
-    "LIFEBOAT_PASSPHRASE",
-    "LIFEBOAT_PASSPHRASE_FILE",
-    "LIFEBOAT_PASSPHRASE_COMMAND",
-];
-
-#[derive(Clone)]
-pub struct Step {
-    /// The action, phrased to follow "cannot" in error messages.
-    pub what: String,
-    pub work: Work,
-}
-
-#[derive(Clone)]
-pub enum Work {
-    /// Creates an age identity in this file.
-    Key(PathBuf),
-    /// Creates a repository at this URL, with the given key or else the configured key.
-    Repository(String, Option<OwnKey>),
-    /// Replaces a lost key of these repositories.
-    NewKey(OwnKey, Vec<String>),
-    Schedule,
-    /// Sends a test message.
-    Message,
-    Files(Vec<(PathBuf, String)>),
-    /// Makes this machine's first backup of a job.
-    Backup(String),
-    /// Runs this command, with the kit's passphrase as input.
-    Kit(Vec<OsString>),
-    /// Restores some files, and compares them with their sources.
-    Compare,
-}
 
 /// All missing steps, in order. `context` has the existing configuration, or an empty one.
 pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Result<Vec<Step>, Failure> {
@@ -72,7 +37,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     let records = Records::open(&state);
     let is_new = |job: &&String| records.load("backup", job).is_none_or(|record| record.done.is_none());
     let mut steps = match answers {
-        Some(answers) => foundation(&answers.url, Some(&answers.key), context)?,
+        Some(answers) => repository_steps(&answers.url, Some(&answers.key), context)?,
         None => {
             // Create repositories only before the first backup. Later, a missing repository was lost or is
             // not mounted, and creating a new one would hide that.
@@ -115,7 +80,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
         }
     };
     if is_scheduled {
-        if let Some(file) = bucket::credentials(answers, context) {
+        if let Some(file) = bucket::credentials(answers.map(|answers| &answers.url), context) {
             add(
                 format!("save this shell's S3 access key as the default in {}", escape::path(&file.0)),
                 Work::Files(vec![file]),
@@ -126,7 +91,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
     let text = context.global.config.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
     let has_operator = text.is_some_and(|text| text.starts_with(MARK))
         && (settings.channel.contains_key("operator") || settings.contact.contains_key("operator"));
-    if answers.map_or(has_operator && is_untested, Answers::tells_somebody) {
+    if answers.map_or(has_operator && is_untested, Answers::has_recipients) {
         add("send a test message".into(), Work::Message);
     }
     steps.extend(kit);
@@ -155,11 +120,11 @@ fn configured(name: &str, repository: &RepositorySettings, context: &Context) ->
             "add `identity_file = \"/etc/lifeboat/lifeboat.key\"` there: `lifeboat setup` makes that file",
         ));
     }
-    foundation(name, key.as_ref(), context)
+    repository_steps(name, key.as_ref(), context)
 }
 
 /// The steps that create `key` and the repository at `url`. Without `key`, the configured key is used.
-fn foundation(url: &str, key: Option<&OwnKey>, context: &Context) -> Result<Vec<Step>, Failure> {
+fn repository_steps(url: &str, key: Option<&OwnKey>, context: &Context) -> Result<Vec<Step>, Failure> {
     let no_key = key.map(OwnKey::path).filter(|path| !path.exists());
     let has_repository = has_repository(url, context)?;
     if no_key.is_some() && has_repository {
@@ -249,20 +214,12 @@ impl Step {
     }
 }
 
-/// The public key of the identity in `path`; for an SSH key, the path of its `.pub` file.
-pub fn recipient(path: &Path) -> Result<String, Failure> {
-    let text = read_bounded(path, IDENTITY_MAX_BYTES)?;
-    let text = SecretText::new(String::from_utf8_lossy(&text).trim().to_owned());
-    let beside = || format!("{}.pub", path.display());
-    Ok(Identity::parse(&text).map_or_else(|_| beside(), |identity| identity.to_recipient().to_string()))
-}
-
 /// Runs `init` and shows its output, minus the "Next:" hint.
 fn init(words: Vec<OsString>, context: &Context) -> Result<(), Failure> {
     announce(&words, context);
     let finished = compare::done(call(words, Input::Nothing, false, context)?, "init")?;
-    let said = finished.text() + &finished.stderr_tail;
-    said.lines().filter(|line| !line.starts_with("Next: ")).for_each(|line| context.output.note(line));
+    let printed = finished.text() + &finished.stderr_tail;
+    printed.lines().filter(|line| !line.starts_with("Next: ")).for_each(|line| context.output.note(line));
     Ok(())
 }
 
@@ -279,32 +236,4 @@ fn run(words: Vec<OsString>, input: Input<'_>, context: &Context) -> Result<bool
         Ending::Exited(status) if IN_PART.contains(&status) => Ok(false),
         _ => compare::done(finished, &verb).map(|_| true),
     }
-}
-
-/// Runs this program with only the configuration, as a timer does.
-pub fn call(
-    words: Vec<OsString>,
-    input: Input<'_>,
-    is_in_sight: bool,
-    context: &Context,
-) -> Result<Finished, Failure> {
-    let invocation = Invocation { is_in_sight, ..invocation(words, context)? };
-    Ok(invocation.run(input, Some(context.interrupt()?))?)
-}
-
-pub fn invocation(words: Vec<OsString>, context: &Context) -> Result<Invocation, Failure> {
-    let program = std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))?;
-    let mut invocation = Invocation::new(program, words);
-    let variables = [
-        ("LIFEBOAT_CONFIG", &context.global.config),
-        ("LIFEBOAT_STATE_DIR", &context.global.state_dir),
-        ("LIFEBOAT_CACHE_DIR", &context.global.cache_dir),
-    ];
-    for (name, value) in variables {
-        if let Some(value) = value {
-            invocation = invocation.variable(name, value);
-        }
-    }
-    invocation.environment.without.extend(KEYS.map(Into::into));
-    Ok(invocation)
 }

@@ -12,9 +12,10 @@ use crate::backup::error::BackupError;
 use crate::backup::folder::Folder;
 use crate::backup::frames::{Frame, Linked};
 use crate::backup::list::join;
+use crate::backup::pieces::Slot;
 use crate::backup::read::FileRead;
 use crate::backup::trees::EntryState;
-use crate::backup::worker::{FileJob, Job, SMALL_FILE_MAX_BYTES, Slot};
+use crate::backup::worker::{FileJob, Job, SMALL_FILE_MAX_BYTES};
 use crate::repo::tree::{Entry, decode_entry, is_in_group};
 use crate::sys::dir::Listed;
 use crate::sys::error::{SysError, SysResult};
@@ -194,7 +195,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         let key = StatKey::of(&read.stat);
         // `trusted` was set before the read. Clear it if the file has changed since, or could change
         // unnoticed.
-        node.slots[slot.1].trusted &= node.slots[slot.1].key == key && read.tells_changes();
+        node.slots[slot.1].trusted &= node.slots[slot.1].key == key && read.reveals_changes();
         node.slots[slot.1].key = key;
         if let Some(fault) = &read.fault {
             notes.fault(&join(&node.path, &name), fault);
@@ -209,7 +210,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             let done = self.files.links.insert(link, Linked::Read(Arc::clone(&read)));
             if let Some(Linked::Waiting(waiting)) = done {
                 for (other, stat) in waiting {
-                    if StatKey::of(&stat) != key || read.fault.is_some() || !read.tells_changes() {
+                    if StatKey::of(&stat) != key || read.fault.is_some() || !read.reveals_changes() {
                         self.distrust(other.slot);
                     }
                     let entry = self.maker.file(&other.name, &read);

@@ -53,7 +53,7 @@ use crate::store::s3::archive::{Classes, is_doubtful};
 use crate::store::s3::errors::Asked;
 use crate::store::s3::options::{S3Options, decode};
 use crate::store::s3::pages::{Pages, sort};
-use crate::store::s3::watch::{read_all, until_it_begins};
+use crate::store::s3::watch::{read_all, until_response};
 use crate::store::vault::{LockPolicy, Retention, Vault, VersionId};
 use crate::store::{ObjectMeta, Store, StoreFuture};
 use crate::sys::clock::SystemClock;
@@ -114,8 +114,8 @@ impl S3Store {
 
     /// The bucket's access key in credentials-file format; `None` for temporary credentials, such as a
     /// role's.
-    pub fn lasting_key(&self) -> StoreFuture<'_, Option<SecretText>> {
-        Box::pin(client::lasting_key(&self.options, &self.location))
+    pub fn long_term_key(&self) -> StoreFuture<'_, Option<SecretText>> {
+        Box::pin(client::long_term_key(&self.options, &self.location))
     }
 
     fn asked<'a>(&'a self, key: &'a str, action: &'static str) -> Asked<'a> {
@@ -145,7 +145,7 @@ impl S3Store {
     where
         E: ProvideErrorMetadata + std::error::Error + 'static,
     {
-        match until_it_begins(request, self.options.timeout).await {
+        match until_response(request, self.options.timeout).await {
             Ok(Ok(answer)) => {
                 self.bucket_is_there.store(true, Ordering::Relaxed);
                 Ok(answer)

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use crate::plan::apply::directory;
 use crate::plan::apply::keep::{self, ID_LEN, plan_of};
+use crate::plan::apply::{directory, record};
 use crate::plan::artefact::Plan;
 use crate::plan::error::PlanError;
 use crate::sys::file::create_private_dir;
@@ -13,9 +13,9 @@ const PREFIX_MIN: usize = 4;
 
 /// Stores a plan and prunes old plans with the same name. Returns the ids of the pruned plans.
 pub fn put(state_dir: &Path, plan: &Plan) -> Result<Vec<String>, PlanError> {
-    let shelf = directory(state_dir);
-    create_private_dir(&shelf).map_err(PlanError::Write)?;
-    let path = shelf.join(format!("{}.json", plan.id));
+    let plans_dir = directory(state_dir);
+    create_private_dir(&plans_dir).map_err(PlanError::Write)?;
+    let path = plans_dir.join(format!("{}.json", plan.id));
     plan.write(&path)?;
     keep::prune_plans(state_dir, &plan.content.name)
 }
@@ -56,7 +56,7 @@ pub fn newest(state_dir: &Path) -> Result<Plan, PlanError> {
 
 /// The files of all stored plans.
 fn kept(state_dir: &Path) -> Result<Vec<PathBuf>, PlanError> {
-    let mut paths = keep::listed(state_dir)?;
+    let mut paths = record::listed(state_dir)?;
     paths.retain(|path| plan_of(path).is_some());
     Ok(paths)
 }
