@@ -169,6 +169,15 @@ impl Context {
         }
     }
 
+    /// The name of the configured repository that has the store `url` among its replicas.
+    pub fn replicated_with(&self, url: &str) -> Option<&str> {
+        let place = |url: &str| std::fs::canonicalize(url).unwrap_or_else(|_| url.into());
+        let has_it = |(name, repository): &(&String, _)| {
+            self.choice(name, *repository).replicas.iter().any(|spec| place(&spec.url) == place(url))
+        };
+        self.settings().ok()?.repository.iter().find(has_it).map(|(name, _)| name.as_str())
+    }
+
     /// The value of `--repo`, or else of `LIFEBOAT_REPO`.
     pub fn named_repository(&self) -> Result<Option<String>, Failure> {
         let named = match &self.global.repo {

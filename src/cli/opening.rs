@@ -221,6 +221,11 @@ pub fn changing(
     role: Role,
     doing: &str,
 ) -> Result<Repository, Failure> {
+    let choice = context.repository(job)?;
+    if let Some(name) = context.replicated_with(&choice.url).filter(|_| choice.replicas.is_empty()) {
+        let text = format!("{doing} on a single replica of {name} could cost what only the others have");
+        return Err(Failure::usage(text).hint(format!("use --repo {name}")));
+    }
     let repository = able(context, job, role, doing)?;
     let epoch = revoke::refuse(repository.client(), repository.keyring())?;
     if let Some(text) = clock::behind(SystemClock.now(), [epoch.time].into_iter()) {

@@ -605,3 +605,40 @@ fn nothing_is_pruned_while_the_record_of_a_snapshot_is_lost() {
         assert_eq!(elsewhere(&["prune"]).status, Some(0));
     }
 }
+
+#[test]
+fn backups_on_a_full_disk_leave_room_to_prune_after_a_forget() {
+    let world = World::new();
+    let (repo, disk) = (world.path("repo"), world.path("disk"));
+    fs::rename(&repo, &disk).unwrap();
+    fs::create_dir(&repo).unwrap();
+    if !Command::new("mount")
+        .args(["-t", "tmpfs", "-o", "size=5m", "none"])
+        .arg(&repo)
+        .status()
+        .unwrap()
+        .success()
+    {
+        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "a tmpfs cannot be mounted");
+        return println!("skipped: a tmpfs cannot be mounted");
+    }
+    Command::new("cp").arg("-aT").args([&disk, &repo]).status().unwrap();
+    fs::create_dir(world.path("source")).unwrap();
+    let mut seed = 0;
+    let mut fill = || {
+        for bytes in [1_500_000, 200_000, 20_000, 10] {
+            let mut back_up = || {
+                seed += 1;
+                fs::write(world.path("source/file"), noise(bytes, seed)).unwrap();
+                world.run(&["backup", "source"]).status == Some(0)
+            };
+            while back_up() {}
+        }
+    };
+    fill();
+    let forget = world.run(&["forget", "--keep-last", "1", "--force", "--max-forget", "100%"]);
+    fill();
+    let prune = world.run(&["prune", "--delete-only", "--patience", "0s"]);
+    assert!(Command::new("umount").arg(&repo).status().unwrap().success());
+    assert_eq!((forget.status, prune.status), (Some(0), Some(0)), "{forget:?} {prune:?}");
+}

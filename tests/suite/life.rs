@@ -753,3 +753,97 @@ fn a_pack_that_was_lost_with_the_index_is_missed_by_repair_and_found_again_by_pr
     assert_eq!((world.run(&["prune"]).status, ids(&world)), (Some(0), before.clone()));
     assert_eq!(world.run(&["restore", &before[0], "--target", "out"]).status, Some(0));
 }
+
+/// Runs the program on another machine.
+fn elsewhere(world: &World, words: &[&str]) -> crate::program::Run {
+    let mut command = world.command(words);
+    command.env("LIFEBOAT_STATE_DIR", world.path("elsewhere"));
+    crate::program::finish(command)
+}
+
+#[test]
+fn a_prune_elsewhere_does_not_hide_from_a_host_that_its_newest_snapshot_is_lost() {
+    let world = World::new();
+    let all: Vec<String> = (1..=3).map(|number| back_up(&world, number)).collect();
+    let lost = world.objects("snapshots").into_iter().find(|path| path.ends_with(&all[2])).unwrap();
+    fs::rename(&lost, world.path("away")).unwrap();
+    assert_eq!(elsewhere(&world, &["forget", &all[0], "--prune"]).status, Some(0));
+    let is_alarmed = || {
+        let check = world.run(&["check"]);
+        check.status == Some(4) && check.stdout.contains(&all[2])
+    };
+    assert!(is_alarmed());
+    world.run(&["backup", "source"]);
+    assert_eq!(elsewhere(&world, &["forget", &all[1], "--prune"]).status, Some(0));
+    assert!(is_alarmed(), "later snapshots and collections do not end the alarm");
+    fs::rename(world.path("away"), &lost).unwrap();
+    assert!(world.run(&["snapshots"]).stderr.contains(&all[2]), "it came back too late");
+    let key = lost.strip_prefix(world.path("repo")).unwrap().to_str().unwrap();
+    assert_eq!(world.run(&["check", "--accept", key]).status, Some(0));
+    assert_eq!(world.run(&["check"]).status, Some(0));
+}
+
+#[test]
+fn a_policy_keeps_an_intact_snapshot_beside_one_that_a_check_found_damaged() {
+    let world = World::new();
+    let (first, second) = (back_up(&world, 1), back_up(&world, 2));
+    let before = world.objects("packs");
+    let third = back_up(&world, 3);
+    let new = world.objects("packs").into_iter().filter(|pack| !before.contains(pack));
+    let pack = new.max_by_key(|pack| fs::metadata(pack).unwrap().len()).unwrap();
+    fs::write(&pack, vec![0; fs::metadata(&pack).unwrap().len() as usize]).unwrap();
+    assert_eq!(world.run(&["check", "--read-data"]).status, Some(4));
+    assert_eq!(elsewhere(&world, &["forget", "--keep-last", "1"]).status, Some(0));
+    assert_eq!(ids(&world), [second, third], "{first} is forgotten");
+}
+
+#[test]
+fn a_lost_epoch_record_stops_no_restore_and_repair_replaces_it() {
+    for lost in ["epochs/00000004", "epochs/00000003-", "epochs/"] {
+        let world = World::new();
+        let all: Vec<String> = (1..=3).map(|number| back_up(&world, number)).collect();
+        assert_eq!(world.run(&["forget", &all[0], "--prune"]).status, Some(0));
+        let is_lost = |path: &&std::path::PathBuf| path.to_string_lossy().contains(lost);
+        world.objects("epochs").iter().filter(is_lost).for_each(|path| fs::write(path, "rot").unwrap());
+        let restored = world.restore(&world.path("source"), "out", &[]);
+        assert!(restored.stderr.contains("`lifeboat repair`"), "{lost:?} {restored:?}");
+        assert_same(&world.path("source"), &world.path("out"));
+        assert_eq!(world.run(&["repair", "--dry-run"]).status, Some(4), "{lost:?}");
+        for words in [&["repair"][..], &["backup", "source"], &["prune"], &["check", "--read-data"]] {
+            let run = world.run(words);
+            assert_eq!(run.status, Some(0), "{lost:?} {run:?}");
+        }
+        assert_eq!(ids(&world)[..2], all[1..]);
+    }
+}
+
+#[test]
+fn the_spare_copy_of_a_list_that_a_killed_prune_left_is_no_damage() {
+    let world = World::new();
+    let old = back_up(&world, 1);
+    back_up(&world, 2);
+    assert_eq!(world.run(&["forget", &old, "--prune"]).status, Some(0));
+    let is_of_list = |path: &std::path::PathBuf| path.to_string_lossy().contains("epochs/00000003-");
+    let lists: Vec<_> = world.objects("epochs").into_iter().filter(is_of_list).collect();
+    // Back to the moment when the lists were being written.
+    for path in world.objects("epochs") {
+        let name = path.file_name().unwrap().to_string_lossy().into_owned();
+        if !(lists.contains(&path) && name.ends_with(".spare")) {
+            fs::remove_file(path).unwrap();
+        }
+    }
+    let check = elsewhere(&world, &["check"]);
+    assert!(!lists.is_empty() && !check.stdout.contains("epochs/"), "{check:?}");
+}
+
+#[test]
+fn repair_ends_with_4_while_the_record_of_a_snapshot_is_lost() {
+    let world = World::new();
+    let all: Vec<String> = (1..=3).map(|number| back_up(&world, number)).collect();
+    let record =
+        |id: &String| world.objects("snapshots").into_iter().find(|path| path.ends_with(id)).unwrap();
+    fs::remove_file(record(&all[1])).unwrap();
+    assert_eq!(world.run(&["repair"]).status, Some(4));
+    fs::write(record(&all[0]), "rot").unwrap();
+    assert!(world.run(&["forget", &all[0][..8]]).stderr.contains("give its whole id"));
+}

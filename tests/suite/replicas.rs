@@ -122,6 +122,29 @@ impl Replicated {
         fs::rename(self.path(format!("{name}-gone")), self.path(name)).unwrap();
     }
 
+    /// Runs `act`, and then puts the replica `name` back as it was before, as if it had missed every write.
+    fn behind_the_back_of(&self, name: &str, act: impl FnOnce()) {
+        let (replica, copy) = (self.path(name), self.path("before"));
+        assert!(Command::new("cp").arg("-a").args([&replica, &copy]).status().unwrap().success());
+        act();
+        fs::remove_dir_all(&replica).unwrap();
+        fs::rename(copy, replica).unwrap();
+    }
+
+    /// Loses the replica `name` for good, and fills it anew while `away` cannot be reached.
+    fn refill_without(&self, name: &str, away: &str) {
+        fs::remove_dir_all(self.path(name)).unwrap();
+        fs::remove_dir_all(self.path("state")).unwrap();
+        self.lose(away);
+        self.run(&["replica", "sync", name]);
+    }
+
+    /// The key of the largest pack.
+    fn largest_pack(&self) -> PathBuf {
+        let packs = self.objects("a").into_iter().filter(|object| object.starts_with("packs"));
+        packs.max_by_key(|pack| fs::metadata(self.path("a").join(pack)).unwrap().len()).unwrap()
+    }
+
     fn objects(&self, name: &str) -> Vec<PathBuf> {
         let root = self.path(name);
         let below = files_below(&root).into_iter().map(|path| path.strip_prefix(&root).unwrap().to_owned());
@@ -374,7 +397,7 @@ fn whatever_changes_the_repository_ends_with_6_while_a_replica_is_away() {
         let run = world.expect(6, words);
         assert!(run.stderr.contains("replica c is unreachable"), "{words:?} {run:?}");
     }
-    for words in [&["forget", "--keep-last", "1", "--dry-run"][..], &["snapshots"], &["prune", "--dry-run"]] {
+    for words in [&["forget", "--keep-last", "1", "--dry-run"][..], &["snapshots"]] {
         world.expect(0, words);
     }
 }
@@ -723,10 +746,10 @@ fn a_snapshot_that_one_replica_has_alone_is_told_until_it_is_copied() {
 fn a_sync_brings_nothing_back_that_the_others_have_deleted() {
     let world = Replicated::new();
     world.expect(0, &["backup", "sample"]);
-    world.lose("c");
-    world.run(&["rewrite", "latest", "--exclude", "large"]);
-    world.expect(6, &["prune", "--max-unused", "0%"]);
-    world.bring_back("c");
+    world.behind_the_back_of("c", || {
+        world.expect(0, &["rewrite", "latest", "--exclude", "large"]);
+        world.expect(0, &["prune", "--max-unused", "0%"]);
+    });
     // Another machine has no queue that remembers the deletions.
     fs::remove_dir_all(world.path("state")).unwrap();
     let before = world.objects("a");
@@ -747,9 +770,7 @@ fn after_a_sync_no_host_is_alarmed_by_records_that_a_single_replica_has() {
         world.expect(0, &["backup", "sample"]);
     }
     world.expect(0, &["forget", "latest~2"]);
-    world.lose("c");
-    world.expect(6, &["prune"]);
-    world.bring_back("c");
+    world.behind_the_back_of("c", || drop(world.expect(0, &["prune"])));
     // As if this `forget` had been killed after its write to the first replica.
     world.expect(0, &["forget", "latest~1"]);
     for decision in world.objects("b").into_iter().filter(|object| object.starts_with("decisions")) {
@@ -864,9 +885,7 @@ fn packs_that_were_deleted_while_a_replica_was_away_are_not_called_missing_by_ot
     world.add_file("more");
     world.expect(0, &["backup", "sample"]);
     world.expect(0, &["forget", "latest"]);
-    world.lose("b");
-    world.run(&["prune"]);
-    world.bring_back("b");
+    world.behind_the_back_of("b", || drop(world.expect(0, &["prune"])));
     let mut command = world.command(&["backup", "sample"]);
     command.env("LIFEBOAT_STATE_DIR", world.path("other")).env("LIFEBOAT_CACHE_DIR", world.path("others"));
     let run = finish(command);
@@ -1103,5 +1122,116 @@ fn a_pack_that_each_replica_has_damaged_elsewhere_is_repaired_from_all_of_them()
     for words in ["repair", "prune", "check"] {
         world.expect(0, &[words]);
     }
+    world.assert_restores("out");
+}
+
+#[test]
+fn a_snapshot_that_a_single_replica_has_left_outlives_every_attempt_to_prune_without_it() {
+    let world = Replicated::new();
+    for name in ["one", "two"] {
+        world.add_file(name);
+        world.expect(0, &["backup", "sample"]);
+    }
+    world.lose("a");
+    world.add_file("three");
+    world.expect(6, &["backup", "sample"]);
+    world.bring_back("a");
+    world.refill_without("b", "c");
+    let run = world.expect(14, &["forget", "latest~1", "--prune"]);
+    assert!(run.stderr.contains("replica c is out of reach"), "{run:?}");
+    world.expect(14, &["prune", "--dry-run"]);
+    let run = world.expect(2, &["prune", "--repo", "./a", "--identity", "identity"]);
+    assert!(run.stderr.contains("--repo main"), "{run:?}");
+    world.bring_back("c");
+    assert!(world.expect(4, &["prune"]).stderr.contains("`lifeboat replica sync`"));
+    world.expect(0, &["replica", "sync"]);
+    world.expect(0, &["prune"]);
+    world.lose("c");
+    world.assert_restores("restored");
+}
+
+#[test]
+fn rotated_keys_that_a_single_replica_has_left_are_copied_back() {
+    let world = Replicated::new();
+    world.expect(0, &["backup", "sample"]);
+    world.lose("a");
+    world.expect(6, &["key", "rotate"]);
+    world.add_file("later");
+    world.expect(6, &["backup", "sample"]);
+    world.bring_back("a");
+    world.refill_without("b", "c");
+    world.bring_back("c");
+    world.expect(6, &["replica", "status"]);
+    world.expect(0, &["replica", "sync"]);
+    world.lose("c");
+    fs::remove_dir_all(world.path("state")).unwrap();
+    world.assert_restores("restored");
+}
+
+#[test]
+fn a_majority_of_bad_copies_never_replaces_the_good_one_and_costs_no_file() {
+    let world = Replicated::new();
+    world.expect(0, &["backup", "sample"]);
+    let maintainer = Identity::generate();
+    fs::write(world.path("maintainer"), maintainer.to_secret_text().expose()).unwrap();
+    let recipient = maintainer.to_recipient().to_string();
+    world.expect(0, &["key", "add", "--role", "maintainer", "--recipient", &recipient]);
+    let pack = world.largest_pack();
+    let good = fs::read(world.path("c").join(&pack)).unwrap();
+    ["a", "b"].iter().for_each(|name| fs::write(world.path(name).join(&pack), "").unwrap());
+    let run = world.expect(4, &["replica", "sync", "--deep", "--identity", "maintainer"]);
+    assert!(run.stdout.contains("use a restorer's"), "{run:?}");
+    assert!(fs::read(world.path("c").join(&pack)).unwrap() == good);
+    world.expect(0, &["check", "--read-data", "--replicas"]);
+    assert!(fs::read(world.path("a").join(&pack)).unwrap() == good);
+}
+
+#[test]
+fn a_replica_that_is_another_name_of_the_only_store_is_not_emptied() {
+    let world = Replicated::widened();
+    std::os::unix::fs::symlink("a", world.path("b")).unwrap();
+    let before = world.objects("a");
+    let run = world.expect(2, &["replica", "remove", "b", "--delete-objects"]);
+    assert!(run.stderr.contains("are the same store") && world.objects("a") == before, "{run:?}");
+    before.iter().for_each(|object| fs::remove_file(world.path("a").join(object)).unwrap());
+    world.expect(10, &["replica", "status"]);
+}
+
+#[test]
+fn a_backup_does_not_link_to_a_damaged_copy_of_the_snapshot_before() {
+    let world = Replicated::new();
+    world.expect(0, &["backup", "sample"]);
+    world.prefer("a");
+    let record = world.objects("a").into_iter().find(|object| object.starts_with("snapshots")).unwrap();
+    damage(&world.path("a").join(record));
+    let other = Identity::generate();
+    fs::write(world.path("writer"), other.to_secret_text().expose()).unwrap();
+    let (host, recipient) = (lifeboat::sys::process::host_name(), other.to_recipient().to_string());
+    world.expect(0, &["key", "add", "--role", "writer", "--host", &host, "--recipient", &recipient]);
+    fs::remove_dir_all(world.path("state")).unwrap();
+    world.run(&["backup", "sample", "--identity", "writer"]);
+    world.expect(0, &["replica", "sync", "--deep"]);
+    assert_eq!(world.json(0, &["check", "--json"])["counts"]["snapshots"], 2);
+}
+
+#[test]
+fn an_indexed_pack_that_each_replica_has_damaged_elsewhere_is_replaced_by_the_advised_commands() {
+    let world = Replicated::new();
+    fs::remove_dir_all(world.path("source")).unwrap();
+    fs::create_dir(world.path("source")).unwrap();
+    (0..5).for_each(|at| fs::write(world.path(format!("source/{at}")), noise(170_000, at)).unwrap());
+    world.expect(0, &["backup", "sample"]);
+    let pack = world.largest_pack();
+    for (name, at) in NAMES.into_iter().zip([100_000, 430_000, 760_000]) {
+        let mut bytes = fs::read(world.path(name).join(&pack)).unwrap();
+        bytes[at] ^= 1;
+        fs::write(world.path(name).join(&pack), bytes).unwrap();
+    }
+    world.expect(4, &["check", "--read-data"]);
+    for words in [&["repair"][..], &["prune"], &["replica", "sync", "--deep"], &["check", "--read-data"]] {
+        world.expect(0, words);
+    }
+    world.lose("b");
+    world.lose("c");
     world.assert_restores("out");
 }

@@ -250,20 +250,21 @@ fn remember(
         report.known.accepted.clear();
     }
     let repository = indexed.repository();
+    let lost_heads = || chain::lost(repository.client(), repository.keyring(), &repository.history_dir());
+    let lost = if args.accept.is_empty() { Vec::new() } else { lost_heads() };
     for object in args.accept.iter().filter(|object| *object != NONE) {
-        if !report.accept(object) {
+        let was_lost = chain::acknowledge(&repository.history_dir(), object)? && lost.contains(object);
+        if !report.accept(object) && !was_lost {
             is_accepted = false;
             let text = format!("nothing is wrong with {object}, so there is nothing to accept");
             context.output.warn(&escape::text(&text));
         }
-        chain::acknowledge(&repository.history_dir(), object)?;
     }
     report.mark_accepted();
     if context.global.as_of.is_some() {
         return Ok(is_accepted);
     }
-    let lost = chain::lost(repository.client(), repository.keyring(), &repository.history_dir());
-    context.has_lost_snapshots.set(!lost.is_empty());
+    context.has_lost_snapshots.set(!lost_heads().is_empty());
     if report.known != *indexed.damage() {
         remember_damage(context, indexed, &report.known);
     }

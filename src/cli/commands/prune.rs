@@ -35,7 +35,8 @@ const PATIENCE: Duration = Duration::from_secs(7 * 86_400);
 /// and checks can run at the same time. After an interruption, the next run continues, on any machine.
 ///
 /// If a backup that began earlier is still running, this command ends early, and the next run continues.
-/// Nothing is deleted while a snapshot, or data that one needs, is missing or unreadable.
+/// Nothing is deleted while a snapshot, or data that one needs, is missing or unreadable, or while a
+/// required replica is away.
 #[derive(Clone, Debug, Default, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat prune --dry-run": "How much would be freed?",
@@ -130,6 +131,7 @@ fn collect_in(
     args: &Args,
     figures: &mut Figures,
 ) -> CommandResult {
+    replicas::demand_all(repository.client())?;
     let _lock = if args.dry_run { None } else { opening::lock_epochs(repository)? };
     let revoked = || if args.delete_revoked { Ok(()) } else { refuse_revoked(repository) };
     let (revoked, empty) = repository.client().beside(revoked, || refuse_without_snapshots(repository));

@@ -7,13 +7,19 @@ use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::replica::heal::heal;
 use crate::cli::context::Context;
-use crate::cli::exit::{CommandResult, Outcome};
+use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas, versions};
+use crate::maintain::collect::lost;
 use crate::maintain::repair::{RepairReport, repair_index};
+use crate::maintain::restart;
 use crate::repo::damage;
+use crate::repo::epoch_store::EpochError;
 use crate::repo::open::Repository;
+use crate::repo::snapshot;
+use crate::repo::visible::Visibility;
 use crate::store::replicas::compare::Depth;
 use crate::sys::clock::SystemClock;
+use crate::sys::process;
 use crate::text::{escape, format};
 
 /// Repair what is damaged or missing, as far as the rest of the repository has it
@@ -54,6 +60,7 @@ pub struct Args {
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let repository = opening::changing(context, None, Role::Restorer, "repairing")?;
     let copies_replaced = replace_copies(context, &repository, args.dry_run);
+    replace_epoch(context, &repository, args.dry_run)?;
     let progress = context.output.progress();
     let report = repair_index(&repository, &progress, context.interrupt()?, args.dry_run, SystemClock.now())?;
     progress.finish();
@@ -87,13 +94,43 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     versions::settle(context, &repository, args.dry_run)?;
     // A lost pack does not matter if no snapshot turns out to need it.
     let has_lost_data = !damaged.is_empty() || !args.snapshots && !report.packs_lost.is_empty();
-    Ok(if has_lost_data || !report.objects_lost.is_empty() {
+    Ok(if has_lost_records(context, &repository)? || has_lost_data || !report.objects_lost.is_empty() {
         Outcome::Told(ErrorKind::Damage)
     } else if args.dry_run {
         Outcome::Done
     } else {
         replicas::ended(context, repository.client())
     })
+}
+
+/// Replaces the newest epoch record if it is lost.
+fn replace_epoch(context: &Context, repository: &Repository, is_dry_run: bool) -> Result<(), Failure> {
+    let Some(EpochError::Damaged { key, .. }) = restart::damage(repository)? else { return Ok(()) };
+    if is_dry_run {
+        let text = format!("{key} is damaged; the rest can only be planned once a new record replaces it");
+        return Err(Failure::new(ErrorKind::Damage, text).hint("run `lifeboat repair`, which writes one"));
+    }
+    replicas::demand_all(repository.client())?;
+    let _lock = opening::lock_epochs(repository)?;
+    restart::restart(repository, &process::host_name(), SystemClock.now())?;
+    context.output.warning(&format!(
+        "{key} had no intact copy, and a new record replaces it; if a key was removed since the last prune, \
+         look for its snapshots in `lifeboat snapshots`"
+    ));
+    Ok(())
+}
+
+/// True if the record of a snapshot is gone, and nobody has accepted that.
+fn has_lost_records(context: &Context, repository: &Repository) -> Result<bool, Failure> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let visibility = Visibility::read(client, keyring)?;
+    let is_lost = lost::refuse(repository, &snapshot::list_all(client, keyring)?, &visibility).is_err();
+    if is_lost {
+        context
+            .output
+            .warn("the record of a snapshot is lost and cannot be rebuilt; `lifeboat check` says more");
+    }
+    Ok(is_lost)
 }
 
 /// Replaces the replicas' bad copies, and returns their keys. Objects without a good copy are left to the
@@ -142,7 +179,7 @@ fn show(context: &Context, args: &Args, report: &RepairReport, copies_replaced: 
         let would = if args.dry_run { "would be done: " } else { "" };
         let mended = report.objects_mended.iter().map(|name| format!("{would}{name} written again\n"));
         let deleted = report.leftovers_deleted.iter();
-        let deleted = deleted.map(|name| format!("{would}leftover spare copy of {name} deleted\n"));
+        let deleted = deleted.map(|name| format!("{would}leftover of {name} deleted\n"));
         let replaced = copies_replaced.iter().map(|name| format!("{would}bad copies of {name} replaced\n"));
         context.output.text(&escape::lines(&replaced.chain(mended).chain(deleted).collect::<String>()))?;
         if report.chunks_rescued > 0 {

@@ -14,13 +14,16 @@ use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::lost;
 use crate::maintain::collect::mark::{Choice, mark};
 use crate::pack::reader::{pack_key, pack_name};
+use crate::repo::config::generations;
 use crate::repo::forget::{self, DecisionKind};
 use crate::repo::open::Repository;
 use crate::repo::session::SESSIONS_PREFIX;
+use crate::repo::slots::certificates::is_renewal;
+use crate::repo::slots::is_removed;
 use crate::repo::snapshot::{self, Snapshot, snapshot_key};
 use crate::repo::survey::Survey;
 use crate::repo::visible::Visibility;
-use crate::repo::{epoch_store, layout, spare};
+use crate::repo::{epoch_store, layout, rotate, spare};
 
 /// Object keys by verdict. An object that cannot be classified is in neither set.
 #[derive(Clone, Debug, Default)]
@@ -37,7 +40,7 @@ impl Classification {
 
 /// True if losing the object `key` could mean losing a snapshot.
 pub fn holds_data(key: &str) -> bool {
-    pack_name(key).is_some() || snapshot::parse_key(key).is_some()
+    pack_name(key).is_some() || snapshot::parse_key(key).is_some() || key.starts_with(generations::PREFIX)
 }
 
 /// True if the garbage `key` can be deleted without a collection. Packs, segments and sessions cannot: a
@@ -84,6 +87,11 @@ pub fn judge(
         let name = forget::name_of(&decision.name);
         verdicts.needed.extend(keys.iter().filter(|key| key.starts_with(&name) && !is_spent(key)).cloned());
     }
+    verdicts.needed.extend(needed_keys(repository, keys)?);
+    let lists = visibility.epoch.lists().map(|list| list.key());
+    verdicts
+        .needed
+        .extend(lists.flat_map(|list| keys.iter().filter(move |key| key.starts_with(&list))).cloned());
     if keys.iter().any(|key| pack_name(key).is_some() || segment_name(key).is_some()) {
         let survey = repository.clone().survey_all()?;
         let packs: HashSet<PackName> = keys.iter().filter_map(|key| pack_name(key)).collect();
@@ -109,6 +117,20 @@ pub fn judge(
         verdicts.garbage.clear();
     }
     Ok(Classification { needed: &verdicts.needed & keys, garbage: &verdicts.garbage & keys })
+}
+
+/// The objects among `keys` that a rotation has written, for slots that enough replicas have. Any other slot
+/// may have been removed.
+fn needed_keys(repository: &Repository, keys: &BTreeSet<String>) -> Result<Vec<String>, CollectError> {
+    let listed = repository.client().list("keys/")?;
+    let slots: HashSet<&str> =
+        listed.iter().map(|meta| meta.key.as_str()).filter(|key| !keys.contains(*key)).collect();
+    let is_needed = |key: &&String| {
+        let key = spare::original_of(key).unwrap_or(key);
+        let is_current = !rotate::is_outdated(key, repository.config().current());
+        key.starts_with(generations::PREFIX) || is_renewal(key) && is_current && !is_removed(key, &slots)
+    };
+    Ok(keys.iter().filter(is_needed).cloned().collect())
 }
 
 /// The packs that `snapshots` need, with as few of `avoided` as possible; `None` if a snapshot is damaged.

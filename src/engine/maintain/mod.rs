@@ -10,4 +10,5 @@ pub mod lock;
 pub mod minority;
 pub mod recover;
 pub mod repair;
+pub mod restart;
 pub mod retention;

@@ -20,8 +20,9 @@ use crate::maintain::collect::segments::{self, Sound};
 use crate::pack::directory::Directory;
 use crate::pack::reader::pack_key;
 use crate::repo::config::generations;
-use crate::repo::copies::compare_spare;
+use crate::repo::copies::{compare_spare, has_copies};
 use crate::repo::damage::BadPack;
+use crate::repo::epoch::{Epoch, parse_record_key};
 use crate::repo::forget::{DecisionKind, Decisions, decide};
 use crate::repo::layout::{self, CONFIG_KEY};
 use crate::repo::leftovers::leftovers;
@@ -37,7 +38,7 @@ use crate::store::key::Key;
 pub struct RepairReport {
     /// Damaged or missing small objects and spare copies that were rewritten from their counterpart.
     pub objects_mended: Vec<String>,
-    /// Deleted objects whose leftover spare copies were removed.
+    /// Leftovers that were removed: spare copies of deleted objects, and damaged old epoch records.
     pub leftovers_deleted: Vec<String>,
     /// Decisions that were discarded because no copy is intact.
     pub decisions_dropped: u64,
@@ -69,6 +70,7 @@ pub fn repair_small(
     let mut names = spare::doubled(listed.iter().map(|meta| meta.key.as_str()));
     names.insert(CONFIG_KEY);
     let needless = leftovers(repository, &listed)?;
+    let newest = epoch_store::newest_intact(client, keyring)?;
     for name in names {
         let key = Key::new(name)?;
         let pair = compare_spare(client, keyring, &key)?;
@@ -90,6 +92,13 @@ pub fn repair_small(
                 }
                 continue;
             }
+            Pair::Lost if is_history(name, &newest) => {
+                if !is_dry_run {
+                    spare::delete(client, &key)?;
+                }
+                report.leftovers_deleted.push(name.into());
+                continue;
+            }
             Pair::Lost => {
                 report.objects_lost.push(name.into());
                 continue;
@@ -109,6 +118,11 @@ pub fn repair_small(
         report.objects_mended.push(generations::key_of(newest)?.to_string());
     }
     Ok(())
+}
+
+/// True if `key` is an epoch record or list that `newest` has superseded.
+fn is_history(key: &str, newest: &Epoch) -> bool {
+    epoch_store::is_spent(key, newest) || parse_record_key(key).is_some_and(|number| number < newest.number)
 }
 
 /// Deletes an unreadable decision. Because it may have undone a `forget`, all forgotten snapshots that still
@@ -194,6 +208,10 @@ fn rescue_chunks(
     let survey = repository.clone().survey_all()?;
     let (indexed, index) = (&survey.indexed, survey.indexed.index());
     let mut broken: HashSet<PackName> = gone_packs(&index.packs(), &survey.stored).into_iter().collect();
+    if has_copies(repository.client()) {
+        // Replicas that are damaged in different places may still have every chunk between them.
+        broken.extend(indexed.damage().packs.keys());
+    }
     broken.extend(report.packs_unusable.iter().map(|(name, _)| *name));
     broken.retain(|name| survey.stored.contains_key(name) && !excluded.contains(name));
     let (mut moved, mut lost, mut seen) = (Vec::new(), BTreeSet::new(), HashSet::new());

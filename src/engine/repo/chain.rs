@@ -7,11 +7,13 @@
 
 use std::path::{Path, PathBuf};
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::base::limits;
 use crate::base::time::Timestamp;
+use crate::repo::heads::Heads;
 use crate::repo::keyring::Keyring;
 use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::{parse_key, snapshot_key};
@@ -37,6 +39,9 @@ pub struct Head {
     /// When the snapshot was committed, by this machine's clock.
     #[serde(default)]
     pub finished: Option<Timestamp>,
+    /// True once it was found missing, though no collection had deleted it. Later ones do not change that.
+    #[serde(default)]
+    pub is_lost: bool,
 }
 
 /// The heads that this machine remembers, by host, including lost heads not yet acknowledged.
@@ -48,7 +53,10 @@ pub fn remembered(state_dir: &Path) -> Vec<(String, Head)> {
         let host = name.strip_suffix(".json").or_else(lost)?.to_owned();
         Some((host, Head::decode(&std::fs::read(&path).ok()?)?))
     };
-    files.filter_map(|file| head(file.path())).collect()
+    let mut heads: Vec<(String, Head)> = files.filter_map(|file| head(file.path())).collect();
+    heads.sort_by_key(|(_, head)| (head.id, !head.is_lost));
+    heads.dedup_by_key(|(_, head)| head.id);
+    heads
 }
 
 /// The keys of remembered heads that are missing from the store. Excludes heads that the store cannot be
@@ -58,16 +66,22 @@ pub fn lost(client: &Client, keyring: &Keyring, state_dir: &Path) -> Vec<String>
         let found = Key::new(snapshot_key(host, &head.id)).and_then(|key| client.stat(&key));
         matches!(found, Err(StoreError::NotFound { .. }))
     };
-    let mut missing: Vec<(String, Head)> = remembered(state_dir).into_iter().filter(is_missing).collect();
+    let mut missing = remembered(state_dir);
+    missing.retain(|one| one.1.is_lost || is_missing(one));
     if !missing.is_empty()
         && let Ok(collected) = Visibility::read_collected(client, keyring)
     {
-        missing.retain(|(host, head)| {
-            let is_lost = !collected.is_void(&head.id, head.epoch);
-            if !is_lost {
-                // Best effort: if the file remains, the next command reaches the same conclusion.
-                let _ = remove_if_present(&lost_path(&state_dir.join("chain"), host, &head.id));
-            }
+        missing.retain(|one @ (host, head)| {
+            // A record that is put back after a collection has ended stays void.
+            let is_back = head.is_lost && !collected.is_void(&head.id, head.epoch) && !is_missing(one);
+            let is_lost = !is_back && !head.was_collected(host, client, &collected);
+            let path = lost_path(&state_dir.join("chain"), host, &head.id);
+            // Best effort: otherwise the next command reaches the same conclusion.
+            let _ = match (is_lost, head.is_lost) {
+                (true, true) => Ok(()),
+                (true, false) => atomic_write(&path, &Head { is_lost, ..head.clone() }.encode()),
+                (false, _) => remove_if_present(&path),
+            };
             is_lost
         });
     }
@@ -147,7 +161,8 @@ impl Chain {
             (None, newest) => (count + 1, newest.map(|(_, hash)| hash)),
             (Some(head), newest) if !has(&head.id) => {
                 // If this write fails, writing the new head will fail too, so the old head stays on record.
-                let _ = atomic_write(&lost_path(&dir, &name, &head.id), &head.encode());
+                let lost = lost_path(&dir, &name, &head.id);
+                let _ = if lost.exists() { Ok(()) } else { atomic_write(&lost, &head.encode()) };
                 (head.sequence.max(count) + 1, Some(newest.map_or(head.hash, |(_, hash)| hash)))
             }
             // The store is newer than this host's record: the host was restored, or its name is used twice.
@@ -166,12 +181,21 @@ impl Chain {
         epoch: u64,
         now: Timestamp,
     ) -> Result<(), ChainError> {
-        let head = Head { id, sequence: self.sequence, hash, epoch, finished: Some(now) };
+        let head = Head { id, sequence: self.sequence, hash, epoch, finished: Some(now), is_lost: false };
         atomic_write(&self.path, &head.encode()).map_err(ChainError::Local)
     }
 }
 
 impl Head {
+    /// Whether this snapshot of `host`, which is missing, may have been deleted by a collection.
+    pub fn was_collected(&self, host: &str, client: &Client, visibility: &Visibility) -> bool {
+        let is_covered = || match Heads::read(client, &visibility.epoch) {
+            Ok(Some(heads)) => heads.covers(host, self.sequence),
+            _ => true,
+        };
+        !self.is_lost && visibility.is_void(&self.id, self.epoch) && is_covered()
+    }
+
     /// A line of JSON and its hash, so that accidental changes are noticed.
     fn encode(&self) -> Vec<u8> {
         let mut bytes = serde_json::to_vec(self).unwrap_or_default();
@@ -209,11 +233,25 @@ fn newest_link(
         if let Some(head) = known.filter(|head| head.id == id) {
             return Ok(Some((id, head.hash)));
         }
-        match get_settled(client, &meta.key, limits::SNAPSHOT_MAX_BYTES) {
+        match most_common_copy(client, &meta.key) {
             Ok(object) => return Ok(Some((id, ObjectHash(*blake3::hash(&object).as_bytes())))),
             Err(StoreError::NotFound { .. }) => continue,
             Err(error) => return Err(ChainError::Store(error)),
         }
     }
     Ok(None)
+}
+
+/// The record `key` as most replicas have it. A link to a damaged copy would break when that is repaired.
+fn most_common_copy(client: &Client, key: &Key) -> Result<Bytes, StoreError> {
+    let mut copies = Vec::new();
+    client.each_copy(key, limits::SNAPSHOT_MAX_BYTES, |copy| {
+        copies.push(copy);
+        false
+    });
+    let rank = |copy: &&Bytes| (copies.iter().filter(|other| other == copy).count(), copy.len());
+    match copies.iter().max_by_key(rank).filter(|copy| copies.len() > 1 && !copy.is_empty()) {
+        Some(copy) => Ok(copy.clone()),
+        None => get_settled(client, key, limits::SNAPSHOT_MAX_BYTES),
+    }
 }

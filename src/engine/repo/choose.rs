@@ -39,6 +39,8 @@ pub struct SnapshotList {
     pub unreadable: Vec<Unreadable>,
     /// Hosts with snapshots that are invalid because their signing key had been removed.
     pub revoked: Vec<String>,
+    /// Why the newest epoch record cannot be read, if so.
+    pub epoch_damage: Option<String>,
 }
 
 /// The chosen snapshot, with remarks on the choice.
@@ -56,7 +58,10 @@ pub struct Chosen {
 impl SnapshotList {
     pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, SnapshotError> {
         let mut snapshot_list = Self::default();
-        let (listed, revoked) = visible::list_with_revoked(client, keyring)?;
+        keyring.meta_identities("listing snapshots")?;
+        let (visibility, damage) = visible::Visibility::read_past_damage(client, keyring)?;
+        let (listed, revoked) = visible::list_by(&visibility, client, keyring)?;
+        snapshot_list.epoch_damage = damage.map(|error| format!("invalid snapshots may be shown: {error}"));
         snapshot_list.revoked = revoked;
         for entry in listed {
             match entry.snapshot {
@@ -76,7 +81,9 @@ impl SnapshotList {
     /// Names the unreadable snapshots of the selected hosts, if there are any.
     pub fn damage(&self, fits_host: impl Fn(&str) -> bool) -> Option<String> {
         let mut damaged = self.unreadable.iter().filter(|one| fits_host(&one.host)).peekable();
-        damaged.peek()?;
+        if damaged.peek().is_none() {
+            return self.epoch_damage.clone();
+        }
         let describe = |one: &Unreadable| format!("{} of {} ({})", one.id.short(), one.host, one.why);
         let listed: Vec<String> = damaged.by_ref().take(LISTED_MAX).map(describe).collect();
         let more = match damaged.count() {

@@ -10,7 +10,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::ids::{ChunkId, PackName};
+use crate::base::ids::{ChunkId, PackName, SnapshotId};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::repo::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New};
@@ -42,6 +42,9 @@ pub struct BadPack {
 pub struct KnownDamage {
     #[serde(default)]
     pub packs: BTreeMap<PackName, BadPack>,
+    /// The snapshots that lacked data at the last check, so that retention keeps an intact one beside them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub snapshots: BTreeSet<SnapshotId>,
     /// Accepted damage: maps `"<finding code> <object>"` to the parts that were damaged at the time. Further
     /// or different damage to the same object is reported as new.
     #[serde(default, rename = "accepts")]
@@ -81,6 +84,7 @@ pub fn load(repository: &Repository) -> KnownDamage {
     let here = read_bounded(&file(repository), FILE_MAX_BYTES).ok();
     if let Some(here) = here.and_then(|bytes| serde_json::from_slice::<KnownDamage>(&bytes).ok()) {
         known.packs.extend(here.packs);
+        known.snapshots.extend(here.snapshots);
         known.accepted.extend(here.accepted);
     }
     known
@@ -170,6 +174,7 @@ impl KnownDamage {
     fn updated(mut self, before: &KnownDamage, known: &KnownDamage) -> Self {
         self.packs.retain(|pack, bad| before.packs.get(pack) != Some(bad));
         self.accepted.retain(|key, parts| before.accepted.get(key) != Some(parts));
+        self.snapshots = &(&self.snapshots - &before.snapshots) | &known.snapshots;
         for (pack, bad) in &known.packs {
             let all = self.packs.entry(*pack).or_default();
             all.is_lost |= bad.is_lost;
@@ -215,6 +220,7 @@ mod tests {
     fn known(packs: &[u8], accepted: &[&str]) -> KnownDamage {
         let bad = |name: &u8| (PackName([*name; 16]), BadPack { is_lost: true, ..BadPack::default() });
         KnownDamage {
+            snapshots: Default::default(),
             packs: packs.iter().map(bad).collect(),
             accepted: accepted.iter().map(|key| ((*key).to_owned(), BTreeSet::new())).collect(),
         }

@@ -47,6 +47,9 @@ pub struct Epoch {
     pub doomed: Option<ListName>,
     /// Accepted snapshots. A snapshot below `settled` or from a revoked key is valid only if listed here.
     pub ledger: Option<ListName>,
+    /// How far collections have seen each host's snapshots; see `repo::heads`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub heads: Option<ListName>,
     /// Signing keys being removed: only what they signed before the next record remains valid.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub closing: BTreeSet<PublicKey>,
@@ -130,7 +133,7 @@ impl Epoch {
     }
 
     pub fn lists(&self) -> impl Iterator<Item = ListName> {
-        [self.condemned, self.doomed, self.ledger].into_iter().flatten()
+        [self.condemned, self.doomed, self.ledger, self.heads].into_iter().flatten()
     }
 }
 

@@ -46,7 +46,7 @@ const ATTEMPTS_MAX: u32 = 16;
 pub enum EpochError {
     #[error("the epoch records cannot be read or written")]
     Store(#[source] StoreError),
-    #[error("{key} is damaged: {what}; restore it from another copy of the repository")]
+    #[error("{key} is damaged: {what}; put it back from another copy, or run `lifeboat repair`")]
     Damaged { key: String, what: String },
     /// The store shows an older state than this machine has seen.
     #[error(
@@ -77,6 +77,11 @@ impl EpochError {
         }
     }
 
+    /// True if an object is damaged or missing, together with its spare copy.
+    pub fn is_loss(&self) -> bool {
+        self.is_not_found() || matches!(self, EpochError::Damaged { .. })
+    }
+
     fn is_not_found(&self) -> bool {
         matches!(self, EpochError::Store(error) if error.is_not_found())
     }
@@ -93,6 +98,22 @@ pub struct Newest {
 /// The newest record that a maintainer signed.
 pub fn newest(client: &Client, keyring: &Keyring) -> Result<Newest, EpochError> {
     newest_below(client, keyring, u64::MAX)
+}
+
+/// Like [`newest`], but passes over damaged records. Only for commands that must work despite them.
+pub fn newest_intact(client: &Client, keyring: &Keyring) -> Result<Epoch, EpochError> {
+    let mut limit = u64::MAX;
+    loop {
+        match newest_below(client, keyring, limit) {
+            Err(EpochError::Damaged { key, .. }) => limit = parse_record_key(&key).unwrap_or(0),
+            newest => return Ok(newest?.epoch),
+        }
+    }
+}
+
+/// The highest number of any record, whether or not it is valid.
+pub fn highest(client: &Client) -> Result<u64, EpochError> {
+    Ok(client.list(PREFIX).map_err(EpochError::Store)?.iter().filter_map(number_of).max().unwrap_or(0))
 }
 
 /// Like [`newest`], for callers that act on the record or write the next one: fails if it is undecided.
@@ -142,9 +163,7 @@ fn number_of(meta: &ObjectMeta) -> Option<u64> {
 
 /// The newest record. Skips the read if that is still `known`, because records never change.
 pub fn newest_since(client: &Client, keyring: &Keyring, known: &Epoch) -> Result<Epoch, EpochError> {
-    let listed = client.list(PREFIX).map_err(EpochError::Store)?;
-    let highest = listed.iter().filter_map(number_of).max();
-    if highest.unwrap_or(0) == known.number && !is_undecided(client, known) {
+    if highest(client)? == known.number && !is_undecided(client, known) {
         return Ok(known.clone());
     }
     Ok(newest(client, keyring)?.epoch)
@@ -302,7 +321,7 @@ pub fn write_list(client: &Client, number: u64, mut ids: Vec<[u8; 16]>) -> Resul
     }
 }
 
-fn read_list(client: &Client, name: &ListName) -> Result<Vec<[u8; 16]>, EpochError> {
+pub(super) fn read_list(client: &Client, name: &ListName) -> Result<Vec<[u8; 16]>, EpochError> {
     read(client, name.key(), limits::SEGMENT_MAX_BYTES, |body| decode_list(name, body))
 }
 

@@ -14,6 +14,7 @@ pub mod epoch;
 pub mod epoch_store;
 pub mod evidence;
 pub mod forget;
+pub mod heads;
 pub mod init;
 pub mod keyring;
 pub mod layout;

@@ -55,7 +55,7 @@ impl RevokeError {
 /// Fails if the key in `keyring` was removed; returns the newest epoch record.
 pub fn refuse(client: &Client, keyring: &Keyring) -> Result<Epoch, RevokeError> {
     let own = keyring.signing_key().public();
-    let epoch = epoch_store::newest(client, keyring)?.epoch;
+    let epoch = epoch_store::newest_intact(client, keyring)?;
     if epoch.removed().any(|key| *key == own) { Err(RevokeError::Revoked) } else { Ok(epoch) }
 }
 
@@ -120,7 +120,7 @@ pub fn admit(
     Err(EpochError::Restless.into())
 }
 
-/// Snapshots of the keys that are being removed, except those that are void or in the ledger.
+/// Snapshots of the keys that are being removed, except those that are void.
 fn signed_by(
     client: &Client,
     keyring: &Keyring,
@@ -132,7 +132,7 @@ fn signed_by(
         let Ok(snapshot) = entry.snapshot else { continue };
         let is_theirs =
             snapshot.signer.as_ref().is_some_and(|signer| epoch.closing.contains(&signer.public_key));
-        if is_theirs && snapshot.epoch >= epoch.settled && !ledger.contains(&snapshot.id) {
+        if is_theirs && (snapshot.epoch >= epoch.settled || ledger.contains(&snapshot.id)) {
             signed.push(snapshot.id);
         }
     }

@@ -43,6 +43,27 @@ impl Visibility {
         })
     }
 
+    /// Like [`Self::read`], but goes by the newest intact record if the newest is lost, and says so. Void
+    /// snapshots may then count, so this is only for reading them, and for replacing that record.
+    pub fn read_past_damage(
+        client: &Client,
+        keyring: &Keyring,
+    ) -> Result<(Self, Option<EpochError>), DecisionError> {
+        let damage = match Self::read(client, keyring) {
+            Err(DecisionError::Epoch(error)) if error.is_loss() => error,
+            read => return Ok((read?, None)),
+        };
+        let mut epoch = epoch_store::newest_intact(client, keyring)?;
+        let ledger = match epoch_store::read_ledger(client, &epoch) {
+            Err(error) if error.is_loss() => {
+                (epoch.settled, epoch.ledger) = (0, None);
+                HashSet::new()
+            }
+            ledger => ledger?,
+        };
+        Ok((Self { epoch, ledger, decisions: Decisions::read(client, keyring)? }, Some(damage)))
+    }
+
     pub fn shows(&self, snapshot: &Snapshot) -> bool {
         self.counts(snapshot) && !self.decisions.is_forgotten(&snapshot.id)
     }
@@ -79,16 +100,16 @@ impl Visibility {
 
 /// The visible snapshots, oldest first; damaged ones at the end.
 pub fn list(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotError> {
-    Ok(list_with_revoked(client, keyring)?.0)
+    keyring.meta_identities("listing snapshots")?;
+    Ok(list_by(&Visibility::read(client, keyring)?, client, keyring)?.0)
 }
 
 /// Like [`list`], but also returns the host of each snapshot that is void because its key was removed.
-pub fn list_with_revoked(
+pub fn list_by(
+    visibility: &Visibility,
     client: &Client,
     keyring: &Keyring,
 ) -> Result<(Vec<Listed>, Vec<String>), SnapshotError> {
-    keyring.meta_identities("listing snapshots")?;
-    let visibility = Visibility::read(client, keyring)?;
     let (mut listed, mut revoked) = (snapshot::list_all(client, keyring)?, Vec::new());
     listed.retain(|entry| match &entry.snapshot {
         Ok(snapshot) => {
@@ -122,7 +143,7 @@ pub fn find(client: &Client, keyring: &Keyring, spec: &str) -> Result<Snapshot, 
         }
     }
     if !matches.is_empty() || damaged.is_some() {
-        let visibility = Visibility::read(client, keyring)?;
+        let (visibility, _) = Visibility::read_past_damage(client, keyring)?;
         matches.retain(|snapshot| visibility.shows(snapshot));
         damaged = damaged.filter(|(id, _)| !visibility.decisions.is_forgotten(id));
     }

@@ -170,6 +170,9 @@ impl Inner {
         let was_swept = |error: &SysError| {
             matches!(error.io_kind(), io::ErrorKind::NotFound | io::ErrorKind::StaleNetworkFileHandle)
         };
+        if reserve::is_threatened_by(key) {
+            reserve::provide(&self.root, &self.location, &self.sharing, true);
+        }
         match self.try_write(key, body, replace) {
             Err(error) if was_swept(&error) => self.try_write(key, body, replace),
             Err(error) if is_full(&error) && reserve::is_for(key) => {
@@ -178,7 +181,7 @@ impl Inner {
                 self.try_write(key, body, replace)
             }
             Ok(()) if reserve::is_for(key) => {
-                reserve::provide(&self.root, &self.location, &self.sharing);
+                reserve::provide(&self.root, &self.location, &self.sharing, false);
                 Ok(())
             }
             written => written,

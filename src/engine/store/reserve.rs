@@ -2,7 +2,7 @@
 //!
 //! Deleting garbage first requires writing a few kilobytes of records, so a full disk could never be freed. A
 //! reserve file in `tmp/` is therefore deleted to make room for those records, and recreated once there is
-//! space.
+//! space, or before a backup can take its place.
 
 use std::io::Write as _;
 use std::path::Path;
@@ -30,19 +30,26 @@ pub fn release(root: &Target) {
     let _ = root.dir(&[RESERVED_SEGMENT.as_bytes()]).and_then(|tmp| tmp.unlink(NAME));
 }
 
-/// Creates the reserve if it is missing. The store works without it, so failures are ignored.
-pub fn provide(root: &Target, location: &str, sharing: &Sharing) {
+/// Whether `key` announces a backup, which would use up whatever space the reserve has left free.
+pub fn is_threatened_by(key: &Key) -> bool {
+    key.as_str().starts_with("sessions/")
+}
+
+/// Creates the reserve if it is missing or short, and there is ample room. If `is_urgent`, takes whatever
+/// room there is. The store works without it, so failures are ignored.
+pub fn provide(root: &Target, location: &str, sharing: &Sharing, is_urgent: bool) {
     let Ok(tmp) = root.dir(&[RESERVED_SEGMENT.as_bytes()]) else { return };
     let has_room = || space::free(Path::new(location)).is_ok_and(|free| free.bytes >= ROOM * BYTES as u64);
-    if tmp.handle().stat_child(NAME).is_ok() || !has_room() {
+    let is_complete = tmp.handle().stat_child(NAME).is_ok_and(|stat| stat.size >= BYTES as u64);
+    if is_complete || !(is_urgent || has_room()) {
         return;
     }
     // Use random bytes, because some file systems allocate no space for zeros.
     let mut bytes = vec![0; BYTES];
+    release(root);
     let Ok(mut file) = tmp.create_file(NAME) else { return };
     sharing.adopt(&file, false);
-    let filled = SystemRandom::new().fill(&mut bytes).is_ok();
-    if !filled || file.write_all(&bytes).and_then(|()| file.sync_data()).is_err() {
-        release(root);
-    }
+    // A part of the reserve is better than none.
+    let _ = SystemRandom::new().fill(&mut bytes).map(|()| file.write_all(&bytes));
+    let _ = file.sync_data();
 }

@@ -19,7 +19,7 @@ use crate::repo::choose::name::Filter;
 use crate::repo::choose::{Chosen, choose};
 use crate::repo::open::Repository;
 use crate::repo::visible::Visibility;
-use crate::repo::{clock, visible};
+use crate::repo::{clock, damage, visible};
 use crate::repo::{snapshot, twins};
 use crate::schedule::calendar::{Calendar, FORGET_DAILY};
 use crate::schema::mistake::nearest;
@@ -131,16 +131,19 @@ pub fn plan(
     if matches!(wanted, Wanted::Snapshots) {
         return Ok((named(args, repository, protected, now)?, Vec::new()));
     }
-    let listed = visible::list(repository.client(), repository.keyring())?;
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let (known, listed) = client.beside(|| damage::load(repository), || visible::list(client, keyring));
+    let listed = listed?;
     let readable: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
     check_hosts(&args.host, &readable)?;
     let tags: BTreeSet<String> = readable.iter().flat_map(|snapshot| snapshot.tags.clone()).collect();
     let clock = clock::ahead(now, readable.iter().map(|snapshot| snapshot.time));
     let (mut plans, mut skipped) = (Vec::new(), Vec::new());
-    let collected = Visibility::read(repository.client(), repository.keyring())?;
+    let collected = Visibility::read(client, keyring)?;
     let ever_protected = collected.decisions.protected(Timestamp::default());
     let has_expired = |id| ever_protected.contains_key(&id) && !protected.contains(&id);
-    for group in group(readable, &collected, repository.id()) {
+    for mut group in group(readable, &collected, repository.id()) {
+        group.damaged.extend(&known.snapshots);
         let job = match wanted {
             Wanted::Jobs(jobs) => match jobs.iter().find(|(name, _)| group.job.as_deref() == Some(*name)) {
                 Some((_, job)) => Some(*job),
@@ -269,6 +272,9 @@ fn named(
                 let verdicts = vec![Verdict { id, is_forgotten: true, why }];
                 plans.push(GroupPlan { group: Group::default(), verdicts, simulated: None });
                 continue;
+            }
+            (Err(error), None) if error.kind() == ErrorKind::Damage => {
+                return Err(Failure::from(error).hint("to forget an unreadable snapshot, give its whole id"));
             }
             (Err(error), _) => return Err(error.into()),
         };

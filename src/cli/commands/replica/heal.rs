@@ -5,18 +5,21 @@ use std::collections::{BTreeSet, HashMap};
 use bytes::Bytes;
 use serde::Serialize;
 
-use crate::base::ids::PackName;
+use crate::base::ids::{ChunkKind, PackName};
 use crate::base::limits;
 use crate::cli::commands::replica::status;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::index::rows::PackRow;
+use crate::pack::reader::is_meta_name;
 use crate::repo::copies::{Verdict, verdict};
 use crate::repo::open::Repository;
 use crate::repo::spare;
 use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::store::replicas::compare::Depth;
+
+pub const ALL_DAMAGED: &str = "all copies are damaged";
 
 /// An object that could not be repaired.
 #[derive(Serialize)]
@@ -32,7 +35,7 @@ pub struct Healed {
     pub unrepaired: Vec<Unrepaired>,
 }
 
-/// Compares the copies to this `depth`, and replaces bad ones with good ones; needs a restorer's key.
+/// Compares the copies to this `depth`, and replaces bad ones with good ones; packs need a restorer's key.
 pub fn heal(
     context: &Context,
     repository: &Repository,
@@ -50,8 +53,13 @@ pub fn heal(
     for name in uneven {
         let Ok(key) = Key::new(name.clone()) else { continue };
         let spares = spares(client, &key);
+        // A pack that is not in the index is verified by its own directory.
+        let row = |name: &PackName, body: &Bytes| {
+            let kind = if is_meta_name(name) { ChunkKind::Meta } else { ChunkKind::Data };
+            packs.get(name).copied().unwrap_or(PackRow { name: *name, kind, sealed_len: body.len() as u64 })
+        };
         let judge = |body: &Bytes| match spares.is_empty() {
-            true => verdict(indexed.repository().keyring(), &|pack| packs.get(pack).copied(), &key, body),
+            true => verdict(indexed.repository().keyring(), &|name| Some(row(name, body)), &key, body),
             false if spares.contains(body) => Verdict::Good,
             false => Verdict::Bad,
         };
@@ -77,7 +85,7 @@ fn spares(client: &Client, key: &Key) -> Vec<Bytes> {
     found
 }
 
-/// A verified copy of `key`, or the majority's if it cannot be verified.
+/// A verified copy of `key`.
 fn good_copy(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> Result<Bytes, &'static str> {
     let mut copies: Vec<Bytes> = Vec::new();
     client.each_copy(key, limits::PACK_MAX_BYTES, |body| {
@@ -100,15 +108,13 @@ fn good_copy(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> R
             None if good.iter().all(|body| body == first) => first,
             None => return Err("several copies are valid, but differ, and no majority decides"),
         },
+        // A majority proves nothing: a damaged copy may have been copied, or a power cut has hit two disks.
         None if verdicts.contains(&Verdict::Unknown) => {
-            match copies.iter().find(|body| votes(body) * 2 > total && total > 2) {
-                Some(most) => most,
-                None => return Err("no majority shows which copy is right, and this key cannot verify it"),
-            }
+            return Err("this key cannot tell which copy is right; use a restorer's");
         }
-        None => return Err("all copies are damaged"),
+        None => return Err(ALL_DAMAGED),
     };
-    Ok(chosen.clone())
+    Ok(Bytes::clone(chosen))
 }
 
 /// Overwrites every other copy of `key` with `good`.

@@ -3,14 +3,15 @@
 use std::collections::BTreeSet;
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::hex;
 use crate::cli::commands::replica::{RemoveArgs, status};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
+use crate::crypto::derive::random_bytes;
 use crate::store::client::Client;
 use crate::store::key::Key;
-use crate::store::replicas::compare::Depth;
-use crate::store::replicas::compare::{Compared, Comparison};
+use crate::store::replicas::compare::{Compared, Comparison, Depth};
 use crate::store::replicas::spec;
 use crate::text::{escape, format};
 
@@ -115,12 +116,32 @@ fn only_at(comparison: &Comparison, at: usize, client: &Client) -> Result<Vec<St
         .collect())
 }
 
+/// Fails if an object written to `single`, the replica `at`, appears on another replica: a link, a mount or
+/// a second host name can give one store two addresses.
+fn refuse_alias(client: &Client, at: usize, single: &Client) -> Result<(), Failure> {
+    let probe = Key::new(format!("probe-{}", hex::encode(&random_bytes::<16>())))?;
+    single.create(&probe, "lifeboat replica remove".into())?;
+    let members = replicas::set_of(client)?.members();
+    let has_probe = |other: &usize| {
+        *other != at
+            && client.with_replicas(|set| set.copy(*other, &probe, 64)).is_some_and(|copy| copy.is_ok())
+    };
+    let alias = (0..members.len()).find(has_probe);
+    single.delete(&probe)?;
+    alias.map_or(Ok(()), |other| {
+        let (name, other) = (&members[at].spec.name, &members[other].spec.name);
+        Err(Failure::usage(format!("{name} and {other} are the same store: nothing was deleted"))
+            .hint(format!("take {name} out of the configuration")))
+    })
+}
+
 fn delete_all(client: &Client, at: usize) -> Result<u64, Failure> {
     let members = replicas::set_of(client)?.members();
     let Some(store) = members[at].store() else {
         return Err(Failure::new(ErrorKind::Failed, "the replica cannot be reached: nothing was deleted"));
     };
     let single = Client::new(store)?;
+    refuse_alias(client, at, &single)?;
     let listed = single.list("")?;
     // The config is deleted last, so that the remains of an interrupted run can still be recognised.
     let (config, others): (Vec<_>, Vec<_>) =

@@ -56,9 +56,12 @@ fn configured(spec: &ReplicaSpec) -> impl Serialize {
 
 pub fn status(context: &Context, is_deep: bool, figures: &mut Figures) -> CommandResult {
     let choice = context.repository(None)?;
-    let (client, _) = opening::in_use(context, &choice)?;
+    let (client, config) = opening::in_use(context, &choice)?;
     let set = replicas::set_of(&client)?;
     let compared = compare(context, &client, Depth::deep_if(is_deep))?;
+    if compared.objects == 0 {
+        config.map_err(|error| Failure::from(&error))?;
+    }
     let mut state = set.state();
     for (state, one) in state.replicas.iter_mut().zip(&compared.replicas) {
         state.state = word(state.state, one);

@@ -227,7 +227,8 @@ fn check_heads(
     for (host, head) in chain::remembered(&context.repository.repository().history_dir()) {
         let links = hosts.get(&host).map_or(&[][..], Vec::as_slice);
         let is_there = links.iter().any(|link| link.hash == head.hash);
-        if damaged.contains(&host) || is_there || visibility.is_void(&head.id, head.epoch) {
+        let client = context.repository.repository().client();
+        if damaged.contains(&host) || is_there || head.was_collected(&host, client, visibility) {
             continue;
         }
         let key = snapshot_key(&host, &head.id);

@@ -87,14 +87,18 @@ impl Context<'_> {
 /// Checks the repository. Damage appears in the report; an error means that the check could not be
 /// completed, for example because the store is unreachable.
 pub fn check(context: &Context<'_>, options: &CheckOptions) -> Result<CheckReport, CheckError> {
-    let (mut progress, mut reloaded) = (Progress::default(), None);
+    let reload = || {
+        let loaded = context.repository.repository().clone().load_index();
+        loaded.map_err(|error| CheckError::Reload(Box::new(error)))
+    };
+    let mut progress = Progress::default();
+    let mut reloaded = objects::rescue_misfits(context)?.then(reload).transpose()?;
     loop {
         let repository = reloaded.as_ref().unwrap_or(context.repository);
         if let Some(report) = check_once(&Context { repository, ..*context }, options, &mut progress)? {
             return Ok(report);
         }
-        let loaded = context.repository.repository().clone().load_index();
-        reloaded = Some(loaded.map_err(|error| CheckError::Reload(Box::new(error)))?);
+        reloaded = Some(reload()?);
     }
 }
 
@@ -165,7 +169,9 @@ fn check_once(
     if let Some(used) = &used {
         findings.settle(known, used, lacks_index);
     }
-    Ok(Some(findings.finish(damage.known(known, &listing.packs), readings)))
+    let mut known = damage.known(known, &listing.packs);
+    known.snapshots = snapshots.map_or(known.snapshots, |checked| findings.affected(&checked));
+    Ok(Some(findings.finish(known, readings)))
 }
 
 /// The packs that earlier checks have read completely.

@@ -2,6 +2,8 @@
 
 use std::collections::{HashMap, HashSet};
 
+use bytes::Bytes;
+
 use crate::base::error_kind::chain;
 use crate::base::ids::{PackName, SegmentName, SnapshotId};
 use crate::base::limits;
@@ -14,6 +16,7 @@ use crate::maintain::check::reindex::reindex;
 use crate::maintain::check::report::{Findings, NO_LOSS};
 use crate::maintain::check::spares;
 use crate::pack::reader::{pack_key, pack_name};
+use crate::repo::copies::{has_copies, sound_directory};
 use crate::repo::epoch_store::{Standing, standing};
 use crate::repo::record;
 use crate::repo::session::{SESSION_CONTEXT, SessionRecord, parse_session_key};
@@ -78,6 +81,26 @@ pub fn check_objects(context: &Context<'_>, findings: &mut Findings) -> Result<L
     findings.counts.packs = listing.packs.len() as u64;
     findings.counts.segments = listing.segments.len() as u64;
     Ok(listing)
+}
+
+/// Repairs packs that most replicas have with a wrong length, if one has an intact copy. Returns true if it
+/// repaired any: the index that was loaded counts them as lost.
+pub fn rescue_misfits(context: &Context<'_>) -> Result<bool, CheckError> {
+    let (client, keyring) =
+        (context.repository.repository().client(), context.repository.repository().keyring());
+    if !has_copies(client) {
+        return Ok(false);
+    }
+    let listed = client.list("packs/")?;
+    let stored: HashMap<_, _> = listed.iter().map(|meta| (pack_name(meta.key.as_str()), meta)).collect();
+    let rescue = |row: &&PackRow| {
+        let Some(meta) = stored.get(&Some(row.name)).filter(|meta| meta.size != row.sealed_len) else {
+            return false;
+        };
+        let is_good = |body: &Bytes| matches!(sound_directory(keyring, row, &meta.key, body), Ok(Some(_)));
+        client.rescue(&meta.key, limits::PACK_MAX_BYTES, &is_good).is_some()
+    };
+    Ok(context.repository.index().packs().iter().filter(rescue).count() > 0)
 }
 
 fn is_known(key: &str) -> bool {
@@ -153,7 +176,7 @@ fn check_epoch(context: &Context<'_>, findings: &mut Findings) -> Result<Standin
             return Ok(standing);
         }
         Err(error) if error.kind() == crate::base::error_kind::ErrorKind::Damage => {
-            let advice = "backups refuse to run until it is put back from another copy of the repository";
+            let advice = "backups refuse to run until then";
             findings.damage("epoch-damaged", epoch::PREFIX, error.to_string(), advice);
         }
         Err(error) => findings.unchecked(format!("{}: {}", epoch::PREFIX, chain(&error))),

@@ -5,10 +5,11 @@ use std::collections::{BTreeSet, HashSet};
 use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::ids::PackName;
+use crate::base::ids::{PackName, SnapshotId};
 use crate::base::time::Timestamp;
 use crate::pack::reader::pack_name;
 use crate::repo::damage::KnownDamage;
+use crate::repo::snapshot::Snapshot;
 use crate::repo::verified::VerifiedPacks;
 use crate::text::format;
 
@@ -232,6 +233,8 @@ pub struct Findings {
     lost_file_count: u64,
     pub lost_directory_count: u64,
     lost_snapshots: BTreeSet<String>,
+    /// Snapshots that any finding affects.
+    affected: BTreeSet<SnapshotId>,
     /// Whether the key's role cannot read snapshots.
     pub lacks_key: bool,
     pub counts: CheckCounts,
@@ -313,11 +316,17 @@ impl Findings {
             return;
         }
         *last = Some(snapshot.to_owned());
+        self.affected.extend(SnapshotId::parse(snapshot));
         let consequence = &mut self.list[finding as usize].consequence;
         consequence.snapshot_count += 1;
         if consequence.snapshots.len() < NAMED_MAX {
             consequence.snapshots.push(snapshot.to_owned());
         }
+    }
+
+    /// The ids of those `snapshots` that any finding affects.
+    pub fn affected(&self, snapshots: &[Snapshot]) -> BTreeSet<SnapshotId> {
+        snapshots.iter().map(|one| one.id).filter(|id| self.affected.contains(id)).collect()
     }
 
     /// Records that `snapshot` is completely lost because of `finding`.

@@ -12,7 +12,7 @@ use crate::repo::layout::{self, CONFIG_KEY};
 use crate::repo::leftovers::leftovers;
 use crate::repo::snapshot::SnapshotError;
 use crate::repo::spare::{self, Pair, spare_key};
-use crate::repo::{epoch, slots};
+use crate::repo::{epoch, epoch_store, slots};
 use crate::store::ObjectMeta;
 use crate::store::key::Key;
 use crate::sys::parallel;
@@ -62,6 +62,8 @@ pub fn check_spares(
                 }
                 continue;
             }
+            // A list and its spare copy are written at the same time, before any record names them.
+            Ok(Pair::Missing(_)) if is_unused_list(context, name) => continue,
             Ok(Pair::Missing(_)) => (key.clone(), "it is missing; its spare copy is used", REPAIR_ADVICE),
             Ok(Pair::Damaged(_)) => (key.clone(), "it is damaged; its spare copy is used", REPAIR_ADVICE),
             Ok(Pair::SpareDamaged(_)) => {
@@ -90,6 +92,13 @@ pub fn check_spares(
         findings.remark(format!("{count} no spare copy; `lifeboat repair` makes them"));
     }
     Ok(())
+}
+
+fn is_unused_list(context: &Context<'_>, key: &str) -> bool {
+    let repository = context.repository.repository();
+    let newest = || epoch_store::newest(repository.client(), repository.keyring()).ok();
+    let is_unused = |list| newest().is_some_and(|newest| newest.epoch.lists().all(|named| named != list));
+    epoch::ListName::parse_key(key).is_some_and(is_unused)
 }
 
 /// True if neither the object nor its copy exists any more. The config must always exist.

@@ -59,8 +59,8 @@ pub enum CollectError {
     Damaged { id: SnapshotId, path: String, source: Box<ReadError> },
     /// A replica that is away may have what seems to be lost.
     #[error(
-        "nothing is collected while replica {away} is out of reach: the others do not have everything; run \
-         it again when the replica is back"
+        "nothing is collected while replica {away} is out of reach: it may have what the others lack; run \
+         this again when it is back, or take it out of the configuration if it is lost for good"
     )]
     Away { away: String },
     #[error("nothing was collected, because a replica did not answer in time; run this again")]

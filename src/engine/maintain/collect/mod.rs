@@ -7,7 +7,7 @@
 
 pub(super) mod copier;
 pub mod error;
-pub(super) mod lost;
+pub mod lost;
 pub mod mark;
 pub mod repack;
 pub mod report;
@@ -30,6 +30,7 @@ use crate::maintain::collect::segments::Needless;
 use crate::pack::reader::pack_name;
 use crate::repo::epoch::{Epoch, ListName, Step};
 use crate::repo::epoch_store::{self, EpochError, Newest};
+use crate::repo::heads::Heads;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{self, Listed, Snapshot};
 use crate::repo::survey::Survey;
@@ -364,7 +365,8 @@ impl Run<'_> {
 
     /// Dooms the packs that are still not needed, and records which older snapshots are valid.
     fn doom(&mut self, newest: &Newest) -> Result<bool, CollectError> {
-        let condemned = self.packs(newest.epoch.condemned)?;
+        let client = self.context.repository.client();
+        let (condemned, heads) = (self.packs(newest.epoch.condemned)?, Heads::read(client, &newest.epoch)?);
         let live = self.live()?;
         let (since, ids) = (newest.epoch.since, live.ids());
         let before = self.condemned.take().filter(|(number, before)| *number == since && *before == ids);
@@ -385,17 +387,22 @@ impl Run<'_> {
         if live.visibility.epoch.number != newest.epoch.number {
             return Ok(true);
         }
-        let client = self.context.repository.client();
+        let mut heads = heads.unwrap_or_default();
+        for entry in &self.listed {
+            let valid = entry.snapshot.iter().filter(|snapshot| live.visibility.counts(snapshot));
+            valid.for_each(|snapshot| heads.see(&entry.host, snapshot.sequence));
+        }
         // Later snapshots are valid without the ledger. It names them so that their loss is noticed, and the
         // gaps that this collection leaves before them are not taken for one.
         let later = live.forgotten.iter().filter(|snapshot| snapshot.epoch >= newest.epoch.floor);
         let accepted: Vec<[u8; 16]> = live.snapshots.iter().chain(later).map(|one| one.id.0).collect();
         let doomed = doomed.into_iter().map(|name| name.0).collect();
-        let (ledger, doomed) = client.beside(
-            || epoch_store::write_list(client, newest.next, accepted.clone()),
-            || epoch_store::write_list(client, newest.next, doomed),
+        let write = |list| epoch_store::write_list(client, newest.next, list);
+        let (heads, (ledger, doomed)) = client.beside(
+            || heads.write(client, newest.next),
+            || client.beside(|| write(accepted.clone()), || write(doomed)),
         );
-        self.write(&self.successor(newest).doom(doomed?, ledger?))?;
+        self.write(&Epoch { heads: Some(heads?), ..self.successor(newest).doom(doomed?, ledger?) })?;
         Ok(true)
     }
 

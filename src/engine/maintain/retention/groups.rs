@@ -33,6 +33,8 @@ pub struct Group {
     pub snapshots: Vec<Snapshot>,
     /// Ids of snapshots whose validity a garbage collection has yet to decide.
     pub undecided: HashSet<SnapshotId>,
+    /// Ids of snapshots in which a check has found damage.
+    pub damaged: HashSet<SnapshotId>,
     /// Maps each snapshot left behind by an interrupted `rewrite` or `copy` to its replacement.
     pub outdated: HashMap<SnapshotId, SnapshotId>,
 }
@@ -51,7 +53,7 @@ pub fn group(snapshots: Vec<Snapshot>, collected: &Visibility, repository: Repos
         let host = newest.map(|newest| newest.host.clone()).unwrap_or_default();
         let undecided = snapshots.iter().filter(|one| !collected.is_decided(one)).map(|one| one.id).collect();
         let outdated = outdated(&snapshots, repository);
-        Group { job, host, title, sources, snapshots, undecided, outdated }
+        Group { job, host, title, sources, snapshots, undecided, damaged: HashSet::new(), outdated }
     };
     groups.into_iter().map(group).collect()
 }
@@ -88,7 +90,9 @@ impl Group {
             tags: snapshot.tags.clone(),
             bytes: snapshot.statistics.total_bytes,
             is_undecided: self.undecided.contains(&snapshot.id),
-            is_whole: snapshot.faults == 0 && snapshot.missing.is_empty(),
+            is_whole: snapshot.faults == 0
+                && snapshot.missing.is_empty()
+                && !self.damaged.contains(&snapshot.id),
             numbered: snapshot.number().map(|(since, number)| Numbered {
                 since,
                 number,

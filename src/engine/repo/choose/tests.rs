@@ -13,7 +13,7 @@ const FUTURE: i64 = 70 * 365;
 
 fn snapshot_list(mut snapshots: Vec<Snapshot>) -> SnapshotList {
     snapshots.sort_by_key(|snapshot| (snapshot.time, snapshot.sequence));
-    SnapshotList { snapshots, unreadable: vec![], revoked: vec![] }
+    SnapshotList { snapshots, ..SnapshotList::default() }
 }
 
 fn several() -> SnapshotList {

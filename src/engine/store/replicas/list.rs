@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::task::JoinSet;
@@ -17,6 +18,12 @@ use crate::store::replicas::member::{Listing, Member};
 const LEAST_GRACE: Duration = Duration::from_secs(1);
 
 impl Set {
+    /// From now on, a listing fails unless every required replica answers. A quorum only sees every
+    /// acknowledged object as long as no replica has been replaced or rolled back.
+    pub fn demand_all(&self) {
+        self.demands_all.store(true, Ordering::Relaxed);
+    }
+
     /// Every object on any replica, ignoring copies that are queued for deletion.
     pub(super) async fn list_union(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
         // `sight()` listings cover every acknowledged object, though slower replicas may have more.
@@ -42,6 +49,9 @@ impl Set {
     /// The listings of the replicas that answer. If all fail, returns the first error.
     async fn list_some(&self, prefix: &str, enough: usize) -> Result<Vec<Option<Listing>>, StoreError> {
         check_prefix(prefix)?;
+        let demanded = if self.demands_all.load(Ordering::Relaxed) { self.required().count() } else { 0 };
+        let enough = enough.max(demanded);
+        self.await_replicas(demanded).await;
         // Replicas with an open breaker are asked only if the others are too few. A replica that returned
         // damaged data is always asked, because it may hold an object's only copy.
         let mut go: Vec<bool> =
@@ -55,6 +65,12 @@ impl Set {
         if answers.iter().flatten().all(Result::is_err) {
             let failure = answers.iter_mut().find_map(|answer| answer.take()?.err());
             return Err(failure.unwrap_or_else(|| self.members[0].left_out()));
+        }
+        if self.heard(&answers) < demanded {
+            let heard = self.members.iter().zip(&answers).filter(|(one, _)| one.is_required());
+            let silent = heard.filter(|(_, answer)| !matches!(answer, Some(Ok(_))));
+            let names: Vec<&str> = silent.map(|(one, _)| one.spec.name.as_str()).collect();
+            return Err(self.too_few(prefix, "list", format!("no answer from {}", names.join(", "))));
         }
         Ok(answers)
     }

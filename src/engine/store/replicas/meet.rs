@@ -75,11 +75,11 @@ impl Set {
         }
     }
 
-    /// Waits for replicas that have not answered yet, if the write quorum needs them.
-    pub(super) async fn await_quorum(&self) {
+    /// Waits for replicas that have not answered yet, until `count` required ones have.
+    pub(super) async fn await_replicas(&self, count: usize) {
         let reached = || self.required().filter(|member| member.store().is_some()).count();
         let is_awaited = |member: &Arc<Member>| member.is_awaited.load(Ordering::SeqCst);
-        while reached() < self.quorum() && self.required().any(is_awaited) {
+        while reached() < count && self.required().any(is_awaited) {
             tokio::time::sleep(Duration::from_millis(20)).await;
         }
     }

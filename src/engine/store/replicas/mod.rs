@@ -99,6 +99,8 @@ pub struct Set {
     /// Number of failed verifications per key.
     doubts: Mutex<HashMap<Key, usize>>,
     incomplete: AtomicBool,
+    /// See [`Set::demand_all`].
+    demands_all: AtomicBool,
     /// Contested keys whose last read found a body, but none that is chosen.
     undecided: Mutex<HashSet<Key>>,
     /// Snapshots on too few replicas, at the last count.
@@ -139,6 +141,7 @@ impl ReplicatedStore {
             pieces,
             doubts: Mutex::default(),
             incomplete: AtomicBool::new(false),
+            demands_all: AtomicBool::new(false),
             undecided: Mutex::default(),
             thin_snapshots: AtomicU64::new(0),
             notes: Mutex::default(),

@@ -45,7 +45,7 @@ impl Set {
     /// Votes are cast sequentially, in the configured order, so racing writers meet at the first replica that
     /// both see. The later writer then proposes the body it found there to the remaining replicas.
     pub(super) async fn create_by_vote(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
-        self.await_quorum().await;
+        self.await_replicas(self.quorum()).await;
         let voters: Vec<&Arc<Member>> = self.required().collect();
         let mut votes: Vec<Option<Bytes>> = vec![None; voters.len()];
         let (mut proposal, mut new, mut why) = (body.clone(), 0, Vec::new());

@@ -50,7 +50,7 @@ impl Set {
         body: Bytes,
         replaces: bool,
     ) -> Result<(), StoreError> {
-        self.await_quorum().await;
+        self.await_replicas(self.quorum()).await;
         let began = Instant::now();
         let targets = self.writable();
         let mut puts = Puts {
