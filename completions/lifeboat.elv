@@ -782,6 +782,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand -n 'Show what would be done, and change nothing'
             cand --dry-run 'Show what would be done, and change nothing'
             cand --snapshots 'Give up lost data: replace each damaged snapshot with what is left of it'
+            cand --epochs 'Replace a record of `prune` and `key remove` that has no intact copy'
             cand --json 'Print one JSON document on standard output, and nothing else there'
             cand -q 'Print only warnings and errors'
             cand --quiet 'Print only warnings and errors'

@@ -681,6 +681,7 @@ always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s n -l dry-run -d 'Show what would be done, and change nothing'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l snapshots -d 'Give up lost data: replace each damaged snapshot with what is left of it'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l epochs -d 'Replace a record of `prune` and `key remove` that has no intact copy'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s v -l verbose -d 'More detail; repeat for more'

@@ -23,6 +23,7 @@ use crate::repo::open::LocalPaths;
 use crate::schema::mistake::nearest;
 use crate::store::counters::Counters;
 use crate::store::error::StoreError;
+use crate::store::place;
 use crate::store::replicas::spec::{PRIMARY, ReplicaSpec, Role, SetOptions};
 use crate::store::tuning::{Notice, Tuning};
 use crate::store::{self, Store};
@@ -171,9 +172,8 @@ impl Context {
 
     /// The name of the configured repository that has the store `url` among its replicas.
     pub fn replicated_with(&self, url: &str) -> Option<&str> {
-        let place = |url: &str| std::fs::canonicalize(url).unwrap_or_else(|_| url.into());
         let has_it = |(name, repository): &(&String, _)| {
-            self.choice(name, *repository).replicas.iter().any(|spec| place(&spec.url) == place(url))
+            self.choice(name, *repository).replicas.iter().any(|spec| place::is_same(&spec.url, url))
         };
         self.settings().ok()?.repository.iter().find(has_it).map(|(name, _)| name.as_str())
     }

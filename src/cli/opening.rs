@@ -221,17 +221,27 @@ pub fn changing(
     role: Role,
     doing: &str,
 ) -> Result<Repository, Failure> {
-    let choice = context.repository(job)?;
-    if let Some(name) = context.replicated_with(&choice.url).filter(|_| choice.replicas.is_empty()) {
-        let text = format!("{doing} on a single replica of {name} could cost what only the others have");
-        return Err(Failure::usage(text).hint(format!("use --repo {name}")));
-    }
+    refuse_single_replica(context, job, doing)?;
     let repository = able(context, job, role, doing)?;
     let epoch = revoke::refuse(repository.client(), repository.keyring())?;
     if let Some(text) = clock::behind(SystemClock.now(), [epoch.time].into_iter()) {
         context.output.warning(&text);
     }
     Ok(repository)
+}
+
+/// Fails if the chosen store is one replica of a configured repository.
+pub fn refuse_single_replica(
+    context: &Context,
+    job: Option<&JobSettings>,
+    doing: &str,
+) -> Result<(), Failure> {
+    let choice = context.repository(job)?;
+    let Some(name) = context.replicated_with(&choice.url).filter(|_| choice.replicas.is_empty()) else {
+        return Ok(());
+    };
+    let text = format!("{doing} on a single replica of {name} could destroy data that the others need");
+    Err(Failure::usage(text).hint(format!("use --repo {name}")))
 }
 
 /// Keeps other processes on this machine from writing epoch records, on a store without conditional writes:

@@ -139,9 +139,9 @@ fn snapshots_whose_tags_were_changed_are_still_known_where_they_were_copied_to()
         assert_eq!(world.run(&["rewrite", "--all", "--tag", tag]).status, Some(0));
         assert_eq!(results(&other.copied(&[])), ["present"; 3], "{tag}");
     }
-    // Contents that were taken out make another snapshot.
+    // A snapshot without some of its files is not the same, and does not displace the copy either.
     assert_eq!(world.run(&["rewrite", "latest", "--exclude", "changes"]).status, Some(0));
-    assert_eq!(results(&other.copied(&[])), ["present", "present", "copied"]);
+    assert_eq!(results(&other.copied(&[])), ["present", "present", "earlier"]);
 }
 
 #[test]
@@ -436,4 +436,23 @@ fn a_rewrite_names_the_hard_links_that_keep_a_removed_file() {
     assert!(!both.stderr.contains("hard link"), "{both:?}");
     let one = world.run(&["rewrite", "--all", "-e", "private"]);
     assert!(one.stderr.contains("source/alias is a hard link"), "{one:?}");
+}
+
+#[test]
+fn a_rewrite_does_not_displace_the_copies_and_a_snapshot_that_is_asked_for_is_not_skipped() {
+    let world = World::new();
+    history(&world);
+    let other = Other::new(&world, "other", true);
+    assert_eq!(results(&other.copied(&["latest"])), ["copied"]);
+    assert_eq!(results(&other.copied(&["latest~1", "--only-newer"])), ["copied"]);
+    assert_eq!(other.copy(&["--host", "typo"]).status, Some(2));
+    other.copied(&[]);
+    let before = other.json(&["snapshots", "--json"]);
+    assert_eq!(world.run(&["rewrite", "--all", "--exclude", "large"]).status, Some(0));
+    assert!(results(&other.copied(&[])).iter().all(|result| *result == "earlier"));
+    assert_eq!(other.json(&["snapshots", "--json"]), before);
+    assert_eq!(world.run(&["backup", "source"]).status, Some(0));
+    other.copied(&[]);
+    assert_eq!(other.run(&["forget", "latest"]).status, Some(0));
+    assert_eq!(other.copy(&["latest"]).status, Some(3));
 }

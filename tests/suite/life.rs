@@ -802,14 +802,19 @@ fn a_lost_epoch_record_stops_no_restore_and_repair_replaces_it() {
     for lost in ["epochs/00000004", "epochs/00000003-", "epochs/"] {
         let world = World::new();
         let all: Vec<String> = (1..=3).map(|number| back_up(&world, number)).collect();
-        assert_eq!(world.run(&["forget", &all[0], "--prune"]).status, Some(0));
+        let pruned = back_up(&world, 4);
+        assert_eq!(world.run(&["forget", &all[0], &pruned, "--prune"]).status, Some(0));
         let is_lost = |path: &&std::path::PathBuf| path.to_string_lossy().contains(lost);
         world.objects("epochs").iter().filter(is_lost).for_each(|path| fs::write(path, "rot").unwrap());
         let restored = world.restore(&world.path("source"), "out", &[]);
         assert!(restored.stderr.contains("`lifeboat repair`"), "{lost:?} {restored:?}");
-        assert_same(&world.path("source"), &world.path("out"));
-        assert_eq!(world.run(&["repair", "--dry-run"]).status, Some(4), "{lost:?}");
-        for words in [&["repair"][..], &["backup", "source"], &["prune"], &["check", "--read-data"]] {
+        assert!(fs::read(world.path("out/changes")).unwrap() == noise(200_000, 3), "{lost:?}");
+        assert!(!restored.stderr.contains("has lost"), "{lost:?} {restored:?}");
+        assert_eq!(world.run(&["ls", &all[1]]).status, Some(4), "{lost:?}");
+        assert!(world.run(&["repair"]).stderr.contains("`lifeboat repair --epochs`"), "{lost:?}");
+        for words in
+            [&["repair", "--epochs"][..], &["backup", "source"], &["prune"], &["check", "--read-data"]]
+        {
             let run = world.run(words);
             assert_eq!(run.status, Some(0), "{lost:?} {run:?}");
         }
@@ -846,4 +851,77 @@ fn repair_ends_with_4_while_the_record_of_a_snapshot_is_lost() {
     assert_eq!(world.run(&["repair"]).status, Some(4));
     fs::write(record(&all[0]), "rot").unwrap();
     assert!(world.run(&["forget", &all[0][..8]]).stderr.contains("give its whole id"));
+}
+
+#[test]
+fn a_new_epoch_record_forgets_no_loss_and_follows_neither_a_rollback_nor_junk() {
+    let world = World::new();
+    let all: Vec<String> = (1..=3).map(|number| back_up(&world, number)).collect();
+    assert_eq!(world.run(&["forget", &all[0], "--prune"]).status, Some(0));
+    let (epochs, aside) = (world.path("repo/epochs"), world.path("aside"));
+    fs::rename(&epochs, &aside).unwrap();
+    for (junk, why) in [("00000001", "older state"), ("99999997", "cannot have written")] {
+        fs::create_dir(&epochs).unwrap();
+        fs::write(epochs.join(junk), "junk").unwrap();
+        let run = world.run(&["repair", "--epochs"]);
+        assert!(run.status == Some(4) && run.stderr.contains(why), "{run:?}");
+        fs::remove_dir_all(&epochs).unwrap();
+    }
+    fs::rename(&aside, &epochs).unwrap();
+    ["00000004", "00000004.spare"].iter().for_each(|name| fs::write(epochs.join(name), "rot").unwrap());
+    let newest = world.objects("snapshots").into_iter().find(|path| path.ends_with(&all[2])).unwrap();
+    fs::remove_file(newest).unwrap();
+    assert_eq!(elsewhere(&world, &["repair", "--epochs"]).status, Some(4));
+    assert!(elsewhere(&world, &["check"]).stdout.contains(&all[2]));
+    assert_eq!(elsewhere(&world, &["prune"]).status, Some(4));
+}
+
+#[test]
+fn a_host_is_not_alarmed_when_its_unreadable_snapshot_was_forgotten_and_pruned() {
+    let world = World::new();
+    let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
+    let newest = world.objects("snapshots").into_iter().find(|path| path.ends_with(&all[1])).unwrap();
+    fs::write(&newest, "rot").unwrap();
+    assert_eq!(elsewhere(&world, &["forget", &all[1], "--prune"]).status, Some(0));
+    assert!(!newest.exists());
+    assert_eq!(world.run(&["backup", "source"]).status, Some(0));
+}
+
+#[test]
+fn a_host_notices_a_snapshot_that_was_away_during_a_prune_and_is_back() {
+    let world = World::new();
+    let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
+    let newest = world.objects("snapshots").into_iter().find(|path| path.ends_with(&all[1])).unwrap();
+    fs::rename(&newest, world.path("away")).unwrap();
+    assert_eq!(elsewhere(&world, &["prune"]).status, Some(0));
+    fs::rename(world.path("away"), &newest).unwrap();
+    let check = world.run(&["check"]);
+    assert!(check.status == Some(4) && check.stdout.contains(&all[1]), "{check:?}");
+    world.run(&["backup", "source"]);
+    assert_eq!(elsewhere(&world, &["prune"]).status, Some(0));
+    let backup = world.run(&["backup", "source"]);
+    assert!(backup.status == Some(4) && backup.stderr.contains(&all[1]), "{backup:?}");
+}
+
+#[test]
+fn a_loss_that_a_host_has_noticed_stops_prune_everywhere_until_the_snapshot_is_back() {
+    let world = World::new();
+    let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
+    let newest = world.objects("snapshots").into_iter().find(|path| path.ends_with(&all[1])).unwrap();
+    fs::rename(&newest, world.path("away")).unwrap();
+    assert_eq!(world.run(&["backup", "source"]).status, Some(4));
+    assert_eq!(["check", "prune"].map(|command| elsewhere(&world, &[command]).status), [Some(4); 2]);
+    fs::rename(world.path("away"), &newest).unwrap();
+    assert_eq!(["check", "prune"].map(|command| world.run(&[command]).status), [Some(0); 2]);
+    assert_eq!(ids(&world).len(), 3);
+}
+
+#[test]
+fn check_names_epoch_records_that_are_gone() {
+    let world = World::new();
+    let old = back_up(&world, 1);
+    back_up(&world, 2);
+    assert_eq!(world.run(&["forget", &old, "--prune"]).status, Some(0));
+    fs::remove_dir_all(world.path("repo/epochs")).unwrap();
+    assert!(world.run(&["check"]).stdout.contains("has seen epoch 4"));
 }

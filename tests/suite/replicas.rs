@@ -770,11 +770,13 @@ fn after_a_sync_no_host_is_alarmed_by_records_that_a_single_replica_has() {
         world.expect(0, &["backup", "sample"]);
     }
     world.expect(0, &["forget", "latest~2"]);
-    world.behind_the_back_of("c", || drop(world.expect(0, &["prune"])));
-    // As if this `forget` had been killed after its write to the first replica.
-    world.expect(0, &["forget", "latest~1"]);
+    world.behind_the_back_of("c", || {
+        world.expect(0, &["prune"]);
+        world.expect(0, &["forget", "latest~1"]);
+    });
+    // As if that `forget` had been killed after its write to the first replica.
     for decision in world.objects("b").into_iter().filter(|object| object.starts_with("decisions")) {
-        ["b", "c"].iter().for_each(|name| fs::remove_file(world.path(name).join(&decision)).unwrap());
+        fs::remove_file(world.path("b").join(&decision)).unwrap();
     }
     fs::remove_dir_all(world.path("state")).unwrap();
     world.expect(0, &["replica", "sync"]);

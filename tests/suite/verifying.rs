@@ -50,8 +50,11 @@ fn shards_read_everything_once_and_a_merge_says_whether_all_have() {
         all += read(&world.json(&["check", "--shard", shard, "--json"]));
     }
     let early = world.run(&["check", "--merge", "--max-age", "1d"]);
-    assert!(early.status == Some(5) && early.stdout.contains("never completely read"), "{early:?}");
-    all += read(&world.json(&["check", "--shard", "3/3", "--json"]));
+    let last = read(&world.json(&["check", "--shard", "3/3", "--json"]));
+    // Packs have random names, so in one run of a hundred the last shard is empty.
+    let is_incomplete = early.status == Some(5) && early.stdout.contains("never completely read");
+    assert_eq!(is_incomplete, last > 0, "{early:?}");
+    all += last;
     let merged = world.json(&["check", "--merge", "--max-age", "1d", "--json"]);
     assert_eq!((read(&merged), merged["coverage"]["packs"].as_u64()), (0, Some(all)));
     assert_eq!(world.objects("evidence/checks/verified").len(), 1, "one list in the place of three");

@@ -35,7 +35,9 @@ const SHOWN: usize = 10;
 /// Copies all snapshots, or the given ones, from the repository of --repo to the one of --to. They keep host,
 /// job, tags, times and everything else; only their ids are new. Existing copies are not copied again, so the
 /// same command can run every night, and continues after an interruption. Tags that are changed later stay as
-/// they were in the copy. The copy of a protected snapshot is protected; to end that, release both. If the
+/// they were in the copy, and so do files that `rewrite` removes later: run it there too.
+///
+/// The copy of a protected snapshot is protected; to end that, release both. If the
 /// other repository misses packs, or a check has found damage there, that data is sent again.
 ///
 /// The other repository must exist. Make it with `lifeboat init --like`, and a copy transfers only data that
@@ -117,6 +119,9 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     let target = open_target(args, context, &source)?;
     let chosen = select(context, &source, &args.snapshots, &args.filter)?.snapshots;
     let all = SnapshotList::read(source.client(), source.keyring())?.snapshots;
+    if chosen.is_empty() && !all.is_empty() {
+        return Err(Failure::usage("no snapshot matches").hint("`lifeboat snapshots` lists them"));
+    }
     let indexed = source.load_index()?;
     let progress = context.output.progress();
     let reading = Reading { repository: &indexed, monitor: &progress, interrupt, threads: process::cpus() };
@@ -164,6 +169,10 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     };
     Ok(if rows.iter().any(is_damaged) {
         Outcome::Told(ErrorKind::Damage)
+    } else if !args.snapshots.is_empty()
+        && rows.iter().any(|row| matches!(row.fate, CopyResult::Forgotten { .. }))
+    {
+        Outcome::Told(ErrorKind::Partial)
     } else {
         replicas::outcome(state.as_ref())
     })
@@ -209,7 +218,7 @@ fn copy_each(
             copier.heal(snapshot)?;
         }
         if matches!(fate, CopyResult::Planned) {
-            if args.only_newer && copier.has_later(snapshot) {
+            if args.only_newer && args.snapshots.is_empty() && copier.has_later(snapshot) {
                 continue;
             }
             if !args.dry_run {
@@ -244,6 +253,13 @@ fn print_result(context: &Context, document: &Document<'_>) -> CommandResult {
                     continue;
                 }
                 format!("{name} was copied before: {}", copy.short())
+            }
+            CopyResult::Earlier { copy } => {
+                present += 1;
+                format!(
+                    "{name} was copied before it was rewritten: {} still has the removed files",
+                    copy.short()
+                )
             }
             CopyResult::Incomplete { copy, .. } => {
                 present += 1;

@@ -55,12 +55,20 @@ pub struct Args {
     /// Protected snapshots are left alone.
     #[arg(long)]
     pub snapshots: bool,
+
+    /// Replace a record of `prune` and `key remove` that has no intact copy
+    ///
+    /// A last resort, so that backups and `lifeboat prune` work again; put `epochs/` back from another copy
+    /// if you can. No snapshot is hidden by it. But removed keys may be valid again, as may snapshots that
+    /// they signed after their removal, and snapshots that were lost may no longer be missed.
+    #[arg(long)]
+    pub epochs: bool,
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let repository = opening::changing(context, None, Role::Restorer, "repairing")?;
     let copies_replaced = replace_copies(context, &repository, args.dry_run);
-    replace_epoch(context, &repository, args.dry_run)?;
+    replace_epoch(args, context, &repository)?;
     let progress = context.output.progress();
     let report = repair_index(&repository, &progress, context.interrupt()?, args.dry_run, SystemClock.now())?;
     progress.finish();
@@ -104,18 +112,20 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 }
 
 /// Replaces the newest epoch record if it is lost.
-fn replace_epoch(context: &Context, repository: &Repository, is_dry_run: bool) -> Result<(), Failure> {
+fn replace_epoch(args: &Args, context: &Context, repository: &Repository) -> Result<(), Failure> {
     let Some(EpochError::Damaged { key, .. }) = restart::damage(repository)? else { return Ok(()) };
-    if is_dry_run {
-        let text = format!("{key} is damaged; the rest can only be planned once a new record replaces it");
-        return Err(Failure::new(ErrorKind::Damage, text).hint("run `lifeboat repair`, which writes one"));
+    if args.dry_run || !args.epochs {
+        let text = format!("{key} is damaged and has no intact copy, so nothing else can be repaired");
+        return Err(Failure::new(ErrorKind::Damage, text).hint(
+            "put `epochs/` back from another copy, or run `lifeboat repair --epochs`; read its help first",
+        ));
     }
     replicas::demand_all(repository.client())?;
     let _lock = opening::lock_epochs(repository)?;
     restart::restart(repository, &process::host_name(), SystemClock.now())?;
     context.output.warning(&format!(
-        "{key} had no intact copy, and a new record replaces it; if a key was removed since the last prune, \
-         look for its snapshots in `lifeboat snapshots`"
+        "a new record replaces {key}; if you ever removed a key, make sure that `lifeboat key list` does not \
+         show it, forget what it has signed since, and run `lifeboat key rotate`"
     ));
     Ok(())
 }
@@ -179,7 +189,7 @@ fn show(context: &Context, args: &Args, report: &RepairReport, copies_replaced: 
         let would = if args.dry_run { "would be done: " } else { "" };
         let mended = report.objects_mended.iter().map(|name| format!("{would}{name} written again\n"));
         let deleted = report.leftovers_deleted.iter();
-        let deleted = deleted.map(|name| format!("{would}leftover of {name} deleted\n"));
+        let deleted = deleted.map(|name| format!("{would}what was left of {name} deleted\n"));
         let replaced = copies_replaced.iter().map(|name| format!("{would}bad copies of {name} replaced\n"));
         context.output.text(&escape::lines(&replaced.chain(mended).chain(deleted).collect::<String>()))?;
         if report.chunks_rescued > 0 {

@@ -10,6 +10,7 @@ use crate::cli::browsing::Opened;
 use crate::cli::choosing::{FilterArgs, select};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::opening;
 use crate::cli::replicas;
 use crate::cli::values::{parse_snapshot, parse_tag};
 use crate::remake;
@@ -110,6 +111,7 @@ impl Row {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
+    opening::refuse_single_replica(context, None, "rewriting snapshots")?;
     let opened = Opened::new(context, Role::Maintainer, "rewriting snapshots")?;
     let reading = opened.reading()?;
     let repository = reading.repository.repository();

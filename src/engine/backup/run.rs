@@ -94,8 +94,8 @@ fn finish(
     context: &Context<'_>,
     gone: &[PackName],
 ) -> Result<BackupReport, BackupError> {
-    let repository = indexed.repository();
-    let chain = match Chain::hold(repository.client(), &repository.history_dir(), &options.host) {
+    let (repository, epoch) = (indexed.repository(), &session.standing().epoch);
+    let chain = match Chain::hold(repository.client(), &repository.history_dir(), &options.host, epoch) {
         Ok(chain) => chain,
         Err(error) => {
             session.abandon();

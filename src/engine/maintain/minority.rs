@@ -7,7 +7,7 @@
 use std::collections::{BTreeSet, HashSet};
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::ids::PackName;
+use crate::base::ids::{PackName, SnapshotId};
 use crate::base::monitor::{Interrupt, Silent};
 use crate::index::segment::{segment_key, segment_name};
 use crate::maintain::collect::error::CollectError;
@@ -16,6 +16,7 @@ use crate::maintain::collect::mark::{Choice, mark};
 use crate::pack::reader::{pack_key, pack_name};
 use crate::repo::config::generations;
 use crate::repo::forget::{self, DecisionKind};
+use crate::repo::heads::Heads;
 use crate::repo::open::Repository;
 use crate::repo::session::SESSIONS_PREFIX;
 use crate::repo::slots::certificates::is_renewal;
@@ -60,6 +61,7 @@ pub fn judge(
     let listed =
         snapshot::list_all(client, keyring).map_err(|error| CollectError::Snapshots(error.into()))?;
     let (mut verdicts, mut valid, mut shown) = (Classification::default(), HashSet::new(), Vec::new());
+    let heads = Heads::read(client, &visibility.epoch)?;
     let mut knows_all = lost::refuse(repository, &listed, &visibility).is_ok() && !listed.is_empty();
     for entry in listed {
         let is_valid = match &entry.snapshot {
@@ -67,31 +69,19 @@ pub fn judge(
             Err(_) => !visibility.decisions.is_forgotten(&entry.id) || visibility.ledger.contains(&entry.id),
         };
         knows_all &= entry.snapshot.is_ok() || !is_valid;
-        verdicts.add(snapshot_key(&entry.host, &entry.id), is_valid);
+        // A collection that has never seen a snapshot did not mean to delete it: this may be the last copy.
+        let is_unseen = |one: &Snapshot| {
+            heads.as_ref().is_some_and(|heads| !heads.covers(&entry.host, &one.id, one.sequence, one.epoch))
+        };
+        if is_valid || !entry.snapshot.as_ref().is_ok_and(is_unseen) {
+            verdicts.add(snapshot_key(&entry.host, &entry.id), is_valid);
+        }
         valid.extend(is_valid.then_some(entry.id));
         // Include forgotten snapshots, which can still be brought back.
         shown.extend(entry.snapshot.ok().filter(|_| is_valid));
     }
-    let mut spent = visibility.decisions.spent(&valid);
-    // A replica that is away may have a decision that an undo must still cancel.
-    spent.retain(|one| one.kind != DecisionKind::Undo);
-    let is_spent = |key: &&String| {
-        let key = spare::original_of(key).unwrap_or(key);
-        key.starts_with(SESSIONS_PREFIX)
-            || epoch_store::is_spent(key, &visibility.epoch)
-            || spent.iter().any(|one| forget::name_of(&one.name) == key)
-    };
-    verdicts.garbage.extend(keys.iter().filter(is_spent).cloned());
-    // Readers go by a decision that any replica has, so all replicas need it.
-    for decision in &visibility.decisions.all {
-        let name = forget::name_of(&decision.name);
-        verdicts.needed.extend(keys.iter().filter(|key| key.starts_with(&name) && !is_spent(key)).cloned());
-    }
+    judge_records(keys, &visibility, &valid, &mut verdicts);
     verdicts.needed.extend(needed_keys(repository, keys)?);
-    let lists = visibility.epoch.lists().map(|list| list.key());
-    verdicts
-        .needed
-        .extend(lists.flat_map(|list| keys.iter().filter(move |key| key.starts_with(&list))).cloned());
     if keys.iter().any(|key| pack_name(key).is_some() || segment_name(key).is_some()) {
         let survey = repository.clone().survey_all()?;
         let packs: HashSet<PackName> = keys.iter().filter_map(|key| pack_name(key)).collect();
@@ -117,6 +107,34 @@ pub fn judge(
         verdicts.garbage.clear();
     }
     Ok(Classification { needed: &verdicts.needed & keys, garbage: &verdicts.garbage & keys })
+}
+
+/// Classifies the sessions, decisions and epoch records among `keys`; `valid` are the snapshots that count.
+fn judge_records(
+    keys: &BTreeSet<String>,
+    visibility: &Visibility,
+    valid: &HashSet<SnapshotId>,
+    verdicts: &mut Classification,
+) {
+    let mut spent = visibility.decisions.spent(valid);
+    // A replica that is away may have a decision that an undo must still cancel.
+    spent.retain(|one| one.kind != DecisionKind::Undo);
+    let is_spent = |key: &&String| {
+        let key = spare::original_of(key).unwrap_or(key);
+        key.starts_with(SESSIONS_PREFIX)
+            || epoch_store::is_spent(key, &visibility.epoch)
+            || spent.iter().any(|one| forget::name_of(&one.name) == key)
+    };
+    verdicts.garbage.extend(keys.iter().filter(is_spent).cloned());
+    // Readers go by a decision that any replica has, so all replicas need it.
+    for decision in &visibility.decisions.all {
+        let name = forget::name_of(&decision.name);
+        verdicts.needed.extend(keys.iter().filter(|key| key.starts_with(&name) && !is_spent(key)).cloned());
+    }
+    let lists = visibility.epoch.lists().map(|list| list.key());
+    verdicts
+        .needed
+        .extend(lists.flat_map(|list| keys.iter().filter(move |key| key.starts_with(&list))).cloned());
 }
 
 /// The objects among `keys` that a rotation has written, for slots that enough replicas have. Any other slot

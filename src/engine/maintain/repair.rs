@@ -31,6 +31,7 @@ use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 use crate::repo::spare::{self, Pair};
 use crate::repo::survey::{Survey, gone_packs};
 use crate::repo::{epoch_store, init};
+use crate::store::error::StoreError;
 use crate::store::key::Key;
 
 /// The result of a repair, or of its dry run.
@@ -93,10 +94,11 @@ pub fn repair_small(
                 continue;
             }
             Pair::Lost if is_history(name, &newest) => {
-                if !is_dry_run {
-                    spare::delete(client, &key)?;
+                match if is_dry_run { Ok(()) } else { spare::delete(client, &key) } {
+                    // A restorer's policy may not allow it; `prune` deletes old records in time.
+                    Err(StoreError::Denied { .. }) => {}
+                    deleted => report.leftovers_deleted.push(deleted.map(|()| name.into())?),
                 }
-                report.leftovers_deleted.push(name.into());
                 continue;
             }
             Pair::Lost => {

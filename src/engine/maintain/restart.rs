@@ -1,56 +1,80 @@
-//! Replaces a lost epoch record, without which no backup is acknowledged and no garbage is collected.
+//! Replaces a lost epoch record or ledger, without which no garbage is collected.
 //!
-//! The new record assumes the worst about the lost one. Every running backup starts over, and every pack that
-//! a collector may be deleting is condemned. Its ledger has all stored snapshots that may be valid, so it can
-//! bring back one that was void, but hides none.
+//! The new record assumes the worst about the lost one: every running backup starts over, and every pack that
+//! a collector may be deleting is condemned. If the ledger is lost too, a second record accepts every stored
+//! snapshot. As in a collection, the snapshots are listed only after the floor has been raised.
+//!
+//! The lost objects may have been the only record that a key was removed, or that a snapshot is void or
+//! missing. Anyone who can write to the store can damage them, so a person has to ask for this.
 
-use std::collections::HashSet;
-
-use crate::base::ids::PackName;
+use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::maintain::collect::error::CollectError;
-use crate::repo::epoch::Epoch;
+use crate::repo::epoch::{self, Epoch, record_key};
 use crate::repo::epoch_store::{self, EpochError, Newest};
 use crate::repo::open::Repository;
 use crate::repo::snapshot;
 use crate::repo::visible::Visibility;
 
+/// A damaged record this far above every known one is junk, and following it would use up the numbers.
+const LEAP_MAX: u64 = 1_000_000;
+
 /// The damage to the newest epoch record or its lists, if no spare copy makes up for it.
 pub fn damage(repository: &Repository) -> Result<Option<EpochError>, CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     match Visibility::read_collected(client, keyring).and_then(|_| epoch_store::standing(client, keyring)) {
-        Err(error) if error.is_loss() => Ok(Some(error)),
+        Err(error) if error.is_loss() => {
+            // A spare copy that merely cannot be read right now is not lost.
+            for meta in client.list(epoch::PREFIX)? {
+                match client.get_bounded(&meta.key, limits::SEGMENT_MAX_BYTES) {
+                    Err(error) if !error.is_not_found() => return Err(error.into()),
+                    _ => {}
+                }
+            }
+            Ok(Some(error))
+        }
         read => Ok(read.map(|_| None)?),
     }
 }
 
-/// Writes the new record. Call only if there is [`damage`].
+/// Writes the new records. Call only if there is [`damage`].
 pub fn restart(repository: &Repository, machine: &str, now: Timestamp) -> Result<(), CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let number = epoch_store::highest(client)?.max(epoch_store::seen(&repository.history_dir())) + 1;
-    let (before, _) = Visibility::read_past_damage(client, keyring)?;
-    let listed =
-        snapshot::list_all(client, keyring).map_err(|error| CollectError::Snapshots(error.into()))?;
-    let (mut ledger, mut settled) = (Vec::new(), number);
-    for entry in &listed {
-        match &entry.snapshot {
-            // Without the old ledger, a removed key's genuine snapshots cannot be told from later ones.
-            Ok(one) if before.epoch.ledger.is_some() && !before.counts(one) => {
-                settled = if before.can_admit(one) { settled.min(one.epoch.max(1)) } else { settled };
-            }
-            _ => ledger.push(entry.id.0),
-        }
+    let (highest, known) = (epoch_store::highest(client)?, epoch_store::seen(&repository.history_dir()));
+    let before = epoch_store::newest_intact(client, keyring)?;
+    if highest < known {
+        return Err(EpochError::RolledBack { known, found: highest }.into());
     }
-    let mut condemned: HashSet<PackName> = HashSet::new();
-    for list in [before.epoch.condemned, before.epoch.doomed].into_iter().flatten() {
-        match epoch_store::read_packs(client, &list) {
-            Err(error) if error.is_loss() => {}
-            packs => condemned.extend(packs?),
-        }
+    if highest > before.number.max(known) + LEAP_MAX {
+        return Err(CollectError::Junk { key: record_key(highest) });
     }
-    let condemned = epoch_store::write_list(client, number, condemned.iter().map(|name| name.0).collect())?;
-    let ledger = Some(epoch_store::write_list(client, number, ledger)?);
-    let next = epoch_store::successor(&Newest { epoch: before.epoch, next: number }, machine, now);
-    let epoch = Epoch { settled, ledger, doomed: None, heads: None, ..next.condemn(condemned).raise() };
-    if epoch_store::write(client, keyring, &epoch)? { Ok(()) } else { Err(EpochError::Restless.into()) }
+    let write = |epoch: Epoch| match epoch_store::advance(client, keyring, &epoch)? {
+        Some(newest) => Ok(newest),
+        None => Err(EpochError::Restless),
+    };
+    let mut condemned = Vec::new();
+    for list in [before.condemned, before.doomed].into_iter().flatten() {
+        let packs = unless_lost(epoch_store::read_packs(client, &list))?;
+        condemned.extend(packs.into_iter().flatten().map(|name| name.0));
+    }
+    let has_ledger =
+        before.ledger.is_some() && unless_lost(epoch_store::read_ledger(client, &before))?.is_some();
+    let next = epoch_store::successor(&Newest { epoch: before, next: highest + 1 }, machine, now);
+    let condemned = epoch_store::write_list(client, next.number, condemned)?;
+    let raised = write(Epoch { doomed: None, ..next.condemn(condemned).raise() })?;
+    if !has_ledger {
+        let listed = client.list("snapshots/")?;
+        let ids = listed.iter().filter_map(|meta| snapshot::parse_key(meta.key.as_str())).map(|(_, id)| id.0);
+        let ledger = Some(epoch_store::write_list(client, raised.next, ids.collect())?);
+        let next = epoch_store::successor(&raised, machine, now);
+        write(Epoch { settled: next.floor, ledger, heads: None, ..next })?;
+    }
+    Ok(())
+}
+
+fn unless_lost<T>(read: Result<T, EpochError>) -> Result<Option<T>, EpochError> {
+    match read {
+        Err(error) if error.is_loss() => Ok(None),
+        read => read.map(Some),
+    }
 }

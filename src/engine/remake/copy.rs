@@ -54,6 +54,8 @@ pub enum CopyResult {
     Present { copy: SnapshotId },
     /// The target's copy lacks data that is damaged in the source, and this run could not improve it.
     Incomplete { copy: SnapshotId, lost: Losses },
+    /// The target has a copy of the snapshot as it was before `rewrite` removed files from it.
+    Earlier { copy: SnapshotId },
     /// The target had a copy, but it was forgotten there.
     Forgotten { copy: SnapshotId },
     /// No part of the snapshot can be read.
@@ -92,6 +94,8 @@ pub struct Copier<'a> {
     snapshots: &'a [Snapshot],
     target: Target<'a>,
     copies: HashMap<Origin, Copy>,
+    /// The visible copies in the target, by host and time, which `rewrite` does not change.
+    moments: HashMap<(String, Timestamp), SnapshotId>,
     /// Incomplete copies superseded by a better copy in the target.
     superseded: Vec<SnapshotId>,
     /// Protected snapshots of both repositories.
@@ -118,6 +122,10 @@ impl<'a> Copier<'a> {
         let is_believed = |one: &&Snapshot| one.signer.as_ref().is_some_and(|by| by.role >= Role::Maintainer);
         let believed: HashSet<SnapshotId> =
             stored.iter().filter(is_wanted).filter(is_believed).map(|one| one.id).collect();
+        let is_shown_copy =
+            |one: &&Snapshot| one.origin.is_some() && is_believed(one) && visibility.shows(one);
+        let moments = stored.iter().filter(is_shown_copy).map(|one| ((one.host.clone(), one.time), one.id));
+        let moments = moments.collect();
         let (mut copies, mut superseded): (HashMap<Origin, Copy>, _) = (HashMap::new(), Vec::new());
         for snapshot in stored {
             let is_forgotten = visibility.decisions.is_forgotten(&snapshot.id);
@@ -139,7 +147,7 @@ impl<'a> Copier<'a> {
         let mut protected = visibility.decisions.protected(context.clock.now());
         protected.extend(Decisions::read(source.client(), source.keyring())?.protected(context.clock.now()));
         let target = Target::new(target, context);
-        Ok(Self { reading, context, snapshots, target, copies, superseded, protected, reuse })
+        Ok(Self { reading, context, snapshots, target, copies, moments, superseded, protected, reuse })
     }
 
     /// True if both repositories use the same chunk ids, so that no file needs rechunking.
@@ -150,7 +158,9 @@ impl<'a> Copier<'a> {
     /// Decides whether to copy `snapshot`; writes nothing.
     pub fn plan(&self, snapshot: &Snapshot) -> CopyResult {
         match self.copy_of(snapshot) {
-            None => CopyResult::Planned,
+            None => self
+                .earlier_version(snapshot)
+                .map_or(CopyResult::Planned, |copy| CopyResult::Earlier { copy }),
             Some(copy) if copy.lacks(snapshot) => CopyResult::Planned,
             Some(Copy { snapshot, is_forgotten: true }) => CopyResult::Forgotten { copy: snapshot.id },
             Some(Copy { snapshot, .. }) => CopyResult::Present { copy: snapshot.id },
@@ -167,7 +177,17 @@ impl<'a> Copier<'a> {
         let is_later = |one: &&Snapshot| {
             one.time >= snapshot.time && one.sequence >= snapshot.sequence && series(one) == own
         };
-        self.snapshots.iter().filter(is_later).any(|one| self.copy_of(one).is_some())
+        self.snapshots
+            .iter()
+            .filter(is_later)
+            .any(|one| self.copy_of(one).is_some() || self.earlier_version(one).is_some())
+    }
+
+    /// The copy of what the rewritten `snapshot` was before. A second copy would take its place in the
+    /// target's retention, so a mistaken `rewrite` would cost the files in both repositories.
+    fn earlier_version(&self, snapshot: &Snapshot) -> Option<SnapshotId> {
+        snapshot.replaces?;
+        self.moments.get(&(snapshot.host.clone(), snapshot.time)).copied()
     }
 
     fn copy_of(&self, snapshot: &Snapshot) -> Option<&Copy> {

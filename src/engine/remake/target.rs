@@ -73,7 +73,8 @@ impl<'a> Target<'a> {
         let (client, keyring) = (self.repository.client(), self.repository.keyring());
         let held = made.and_then(|made| {
             let Some(snapshot) = made else { return Ok(None) };
-            Ok(Some((snapshot, Chain::hold(client, &self.repository.history_dir(), host)?)))
+            let chain = Chain::hold(client, &self.repository.history_dir(), host, &session.standing().epoch)?;
+            Ok(Some((snapshot, chain)))
         });
         let (mut snapshot, chain) = match held {
             Ok(Some(held)) => held,

@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::base::limits;
 use crate::base::time::Timestamp;
+use crate::repo::epoch::Epoch;
 use crate::repo::heads::Heads;
 use crate::repo::keyring::Keyring;
 use crate::repo::layout::host_for_key;
@@ -68,9 +69,11 @@ pub fn lost(client: &Client, keyring: &Keyring, state_dir: &Path) -> Vec<String>
     };
     let mut missing = remembered(state_dir);
     missing.retain(|one| one.1.is_lost || is_missing(one));
-    if !missing.is_empty()
-        && let Ok(collected) = Visibility::read_collected(client, keyring)
-    {
+    let collected = (!missing.is_empty()).then(|| Visibility::read_collected(client, keyring));
+    if let Some(Err(error)) = &collected {
+        // A damaged epoch record is reported separately, and hides what was deleted on purpose.
+        missing.retain(|(_, head)| head.is_lost || !error.is_loss());
+    } else if let Some(Ok(collected)) = collected {
         missing.retain(|one @ (host, head)| {
             // A record that is put back after a collection has ended stays void.
             let is_back = head.is_lost && !collected.is_void(&head.id, head.epoch) && !is_missing(one);
@@ -134,15 +137,22 @@ pub struct Chain {
 }
 
 impl Chain {
-    /// Finds the end of `host`'s chain and reserves it.
-    pub fn hold(client: &Client, state_dir: &Path, host: &str) -> Result<Self, ChainError> {
+    /// Finds the end of `host`'s chain and reserves it; `epoch` is the record that the backup has read.
+    pub fn hold(client: &Client, state_dir: &Path, host: &str, epoch: &Epoch) -> Result<Self, ChainError> {
         let dir = state_dir.join("chain");
         let name = host_for_key(host);
         let lock = create_private_dir(&dir).ok();
         let lock = lock.and_then(|()| acquire_waiting(&dir.join(format!("{name}.lock"))).ok());
         let path = dir.join(format!("{name}.json"));
         let head = std::fs::read(&path).ok().and_then(|bytes| Head::decode(&bytes));
-        let listed = client.list(&format!("snapshots/{name}/")).map_err(ChainError::Store)?;
+        let overlooked = || head.clone().filter(|head| head.was_overlooked(&name, client, epoch));
+        let (listed, overlooked) = client.beside(|| client.list(&format!("snapshots/{name}/")), overlooked);
+        let listed = listed.map_err(ChainError::Store)?;
+        if let Some(head) = overlooked {
+            let path = lost_path(&dir, &name, &head.id);
+            // If this write fails, writing the new head will fail too, so the old head stays on record.
+            let _ = atomic_write(&path, &Head { is_lost: true, ..head }.encode());
+        }
         let newest = newest_link(client, &listed, head.as_ref())?;
         // A machine that was restored, or whose repository has moved, no longer knows its last sequence
         // number and may be unable to read it. Fall back on the store's timestamps in milliseconds, which
@@ -160,9 +170,11 @@ impl Chain {
         let (sequence, previous) = match (head, newest) {
             (None, newest) => (count + 1, newest.map(|(_, hash)| hash)),
             (Some(head), newest) if !has(&head.id) => {
-                // If this write fails, writing the new head will fail too, so the old head stays on record.
                 let lost = lost_path(&dir, &name, &head.id);
-                let _ = if lost.exists() { Ok(()) } else { atomic_write(&lost, &head.encode()) };
+                let known = std::fs::read(&lost).ok().and_then(|bytes| Head::decode(&bytes));
+                let _ = if known.is_some() { Ok(()) } else { atomic_write(&lost, &head.encode()) };
+                // The gap after a lost snapshot shows every machine that its data must not be pruned.
+                let newest = newest.filter(|_| !known.is_some_and(|known| known.is_lost));
                 (head.sequence.max(count) + 1, Some(newest.map_or(head.hash, |(_, hash)| hash)))
             }
             // The store is newer than this host's record: the host was restored, or its name is used twice.
@@ -189,11 +201,15 @@ impl Chain {
 impl Head {
     /// Whether this snapshot of `host`, which is missing, may have been deleted by a collection.
     pub fn was_collected(&self, host: &str, client: &Client, visibility: &Visibility) -> bool {
-        let is_covered = || match Heads::read(client, &visibility.epoch) {
-            Ok(Some(heads)) => heads.covers(host, self.sequence),
-            _ => true,
-        };
-        !self.is_lost && visibility.is_void(&self.id, self.epoch) && is_covered()
+        !self.is_lost
+            && visibility.is_void(&self.id, self.epoch)
+            && !self.was_overlooked(host, client, &visibility.epoch)
+    }
+
+    /// True if a collection has made this snapshot void without seeing it, whether or not it is stored now.
+    pub fn was_overlooked(&self, host: &str, client: &Client, epoch: &Epoch) -> bool {
+        let lacks_it = |heads: Heads| !heads.covers(host, &self.id, self.sequence, self.epoch);
+        self.epoch < epoch.settled && Heads::read(client, epoch).ok().flatten().is_some_and(lacks_it)
     }
 
     /// A line of JSON and its hash, so that accidental changes are noticed.

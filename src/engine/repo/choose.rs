@@ -61,7 +61,7 @@ impl SnapshotList {
         keyring.meta_identities("listing snapshots")?;
         let (visibility, damage) = visible::Visibility::read_past_damage(client, keyring)?;
         let (listed, revoked) = visible::list_by(&visibility, client, keyring)?;
-        snapshot_list.epoch_damage = damage.map(|error| format!("invalid snapshots may be shown: {error}"));
+        snapshot_list.epoch_damage = damage;
         snapshot_list.revoked = revoked;
         for entry in listed {
             match entry.snapshot {
@@ -247,8 +247,8 @@ pub fn choose(
                 && name.job.is_none()
                 && Filter { machine: None, ..filter.clone() } == Filter::default() =>
         {
-            let snapshot = visible::find(client, keyring, digits)?;
-            Ok(Chosen { snapshot, note: None, warning: None, damage: None })
+            let (snapshot, damage) = visible::find_past_damage(client, keyring, digits)?;
+            Ok(Chosen { snapshot, note: None, warning: None, damage })
         }
         _ => SnapshotList::read(client, keyring)?.choose(name, filter, now),
     }

@@ -46,7 +46,7 @@ const ATTEMPTS_MAX: u32 = 16;
 pub enum EpochError {
     #[error("the epoch records cannot be read or written")]
     Store(#[source] StoreError),
-    #[error("{key} is damaged: {what}; put it back from another copy, or run `lifeboat repair`")]
+    #[error("{key} is damaged: {what}; put it back from another copy, or see `lifeboat repair`")]
     Damaged { key: String, what: String },
     /// The store shows an older state than this machine has seen.
     #[error(

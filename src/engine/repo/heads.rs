@@ -6,12 +6,16 @@
 
 use std::collections::HashMap;
 
+use crate::base::ids::SnapshotId;
 use crate::repo::epoch::{Epoch, ListName};
 use crate::repo::epoch_store::{self, EpochError};
 use crate::store::client::Client;
 
-/// Sequence numbers by the hash of the host's name, as it is in keys.
-#[derive(Clone, Debug, Default)]
+/// The name of the entry that holds the epoch from which the list is complete. No host has this name.
+const BEGUN: &str = "";
+
+/// Sequence numbers by the hash of a name: a host's as in keys, an unreadable snapshot's id, or [`BEGUN`].
+#[derive(Clone, Debug)]
 pub struct Heads(HashMap<[u8; 8], u64>);
 
 fn hash(host: &str) -> [u8; 8] {
@@ -19,6 +23,11 @@ fn hash(host: &str) -> [u8; 8] {
 }
 
 impl Heads {
+    /// A list that knows nothing of the snapshots that collections up to `epoch` have deleted.
+    pub fn begin(epoch: &Epoch) -> Self {
+        Self([(hash(BEGUN), epoch.settled)].into())
+    }
+
     /// The list of `epoch`; `None` if it has none, or the list is lost. No data depends on it.
     pub fn read(client: &Client, epoch: &Epoch) -> Result<Option<Self>, EpochError> {
         let entries = match epoch.heads.map(|name| epoch_store::read_list(client, &name)) {
@@ -35,9 +44,15 @@ impl Heads {
         *highest = sequence.max(*highest);
     }
 
-    /// False if no collection can have deleted this snapshot.
-    pub fn covers(&self, host: &str, sequence: u64) -> bool {
-        self.0.get(&hash(host)).is_some_and(|highest| sequence <= *highest)
+    /// Records a snapshot whose sequence number cannot be read.
+    pub fn see_unreadable(&mut self, id: &SnapshotId) {
+        self.see(&id.to_string(), 0);
+    }
+
+    /// False if no collection can have deleted the snapshot `id`, whose backup began in `epoch`.
+    pub fn covers(&self, host: &str, id: &SnapshotId, sequence: u64, epoch: u64) -> bool {
+        let entry = |name: &str| self.0.get(&hash(name)).copied();
+        entry(host) >= Some(sequence) || entry(BEGUN) > Some(epoch) || entry(&id.to_string()).is_some()
     }
 
     /// Stores the list for the record `number`.

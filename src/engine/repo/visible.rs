@@ -44,19 +44,22 @@ impl Visibility {
     }
 
     /// Like [`Self::read`], but goes by the newest intact record if the newest is lost, and says so. Void
-    /// snapshots may then count, so this is only for reading them, and for replacing that record.
+    /// snapshots may then count, so this is only for reading them.
     pub fn read_past_damage(
         client: &Client,
         keyring: &Keyring,
-    ) -> Result<(Self, Option<EpochError>), DecisionError> {
+    ) -> Result<(Self, Option<String>), DecisionError> {
         let damage = match Self::read(client, keyring) {
-            Err(DecisionError::Epoch(error)) if error.is_loss() => error,
+            Err(DecisionError::Epoch(error)) if error.is_loss() => {
+                format!("invalid snapshots may be shown: {error}")
+            }
             read => return Ok((read?, None)),
         };
         let mut epoch = epoch_store::newest_intact(client, keyring)?;
         let ledger = match epoch_store::read_ledger(client, &epoch) {
             Err(error) if error.is_loss() => {
-                (epoch.settled, epoch.ledger) = (0, None);
+                // Nothing shows which snapshots were accepted, so none is hidden.
+                (epoch.settled, epoch.ledger, epoch.revoked) = (0, None, BTreeSet::new());
                 HashSet::new()
             }
             ledger => ledger?,
@@ -124,6 +127,15 @@ pub fn list_by(
 
 /// Finds the only snapshot whose id starts with the hexadecimal digits `spec`, and reads only its record.
 pub fn find(client: &Client, keyring: &Keyring, spec: &str) -> Result<Snapshot, SnapshotError> {
+    Ok(find_past_damage(client, keyring, spec)?.0)
+}
+
+/// Like [`find`], and says if a lost epoch record leaves it open whether the snapshot is void.
+pub fn find_past_damage(
+    client: &Client,
+    keyring: &Keyring,
+    spec: &str,
+) -> Result<(Snapshot, Option<String>), SnapshotError> {
     keyring.meta_identities("opening a snapshot")?;
     let not_found = || SnapshotError::NotFound { spec: spec.to_owned() };
     if spec.len() < 4 || !spec.bytes().all(|b| b.is_ascii_hexdigit()) {
@@ -132,7 +144,7 @@ pub fn find(client: &Client, keyring: &Keyring, spec: &str) -> Result<Snapshot, 
     let wanted = spec.to_ascii_lowercase();
     let objects = snapshot::objects(client.list("snapshots/").map_err(SnapshotError::Store)?);
     let mut matches: Vec<Snapshot> = Vec::new();
-    let mut damaged = None;
+    let (mut damaged, mut epoch_damage) = (None, None);
     for (key, host, id) in &objects {
         if !id.to_string().starts_with(&wanted) {
             continue;
@@ -143,14 +155,15 @@ pub fn find(client: &Client, keyring: &Keyring, spec: &str) -> Result<Snapshot, 
         }
     }
     if !matches.is_empty() || damaged.is_some() {
-        let (visibility, _) = Visibility::read_past_damage(client, keyring)?;
+        let visibility;
+        (visibility, epoch_damage) = Visibility::read_past_damage(client, keyring)?;
         matches.retain(|snapshot| visibility.shows(snapshot));
         damaged = damaged.filter(|(id, _)| !visibility.decisions.is_forgotten(id));
     }
     match (matches.len(), damaged) {
         (0, Some((_, error))) => Err(error),
         (0, None) => Err(not_found()),
-        (1, None) => Ok(matches.remove(0)),
+        (1, None) => Ok((matches.remove(0), epoch_damage)),
         (count, damaged) => Err(SnapshotError::Ambiguous {
             spec: spec.to_owned(),
             count: count + usize::from(damaged.is_some()),

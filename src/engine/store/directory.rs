@@ -178,7 +178,11 @@ impl Inner {
             Err(error) if is_full(&error) && reserve::is_for(key) => {
                 // Retry even if there is nothing to release: another thread may have just freed the reserve.
                 reserve::release(&self.root);
-                self.try_write(key, body, replace)
+                let written = self.try_write(key, body, replace);
+                if reserve::must_return_after(key) {
+                    reserve::provide(&self.root, &self.location, &self.sharing, true);
+                }
+                written
             }
             Ok(()) if reserve::is_for(key) => {
                 reserve::provide(&self.root, &self.location, &self.sharing, false);

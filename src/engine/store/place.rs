@@ -27,6 +27,18 @@ pub fn parse(url: &str) -> Result<Place, StoreError> {
     place.map_err(|why| StoreError::Unsupported { location: url.to_owned(), why })
 }
 
+/// Whether two addresses evidently name the same store.
+pub fn is_same(one: &str, other: &str) -> bool {
+    let real = |path: PathBuf| path.canonicalize().unwrap_or(path);
+    match (parse(one), parse(other)) {
+        (Ok(Place::Directory(one)), Ok(Place::Directory(other))) => real(one) == real(other),
+        (Ok(Place::S3(one)), Ok(Place::S3(other))) => {
+            (one.endpoint, one.bucket, one.prefix) == (other.endpoint, other.bucket, other.prefix)
+        }
+        _ => false,
+    }
+}
+
 /// The path of `file://` + `rest` (RFC 8089): no host or `localhost`, absolute, percent-encoded.
 fn file_url_path(rest: &str) -> Option<PathBuf> {
     let encoded = rest.strip_prefix("localhost").filter(|path| path.starts_with('/')).unwrap_or(rest);

@@ -22,12 +22,18 @@ const ROOM: u64 = 4;
 
 /// Whether `key` may use the reserve: true for records that must be written before anything is deleted.
 pub fn is_for(key: &Key) -> bool {
-    ["epochs/", "decisions/", "keys/"].iter().any(|folder| key.as_str().starts_with(folder))
+    ["epochs/", "decisions/", "keys/", "probe/"].iter().any(|folder| key.as_str().starts_with(folder))
 }
 
 /// Deletes the reserve, if there is one.
 pub fn release(root: &Target) {
     let _ = root.dir(&[RESERVED_SEGMENT.as_bytes()]).and_then(|tmp| tmp.unlink(NAME));
+}
+
+/// Whether the reserve is taken back at once after `key` has used it: the `prune` that follows a `forget` may
+/// be hours away, and other programs may share the disk.
+pub fn must_return_after(key: &Key) -> bool {
+    key.as_str().starts_with("decisions/")
 }
 
 /// Whether `key` announces a backup, which would use up whatever space the reserve has left free.

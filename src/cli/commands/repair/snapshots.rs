@@ -2,6 +2,7 @@
 
 use serde::Serialize;
 
+use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::monitor::{Event, Monitor as _};
 use crate::base::time::Clock as _;
@@ -67,7 +68,7 @@ pub fn repair(
             Ok(lost) if protected.contains_key(&old.id) => {
                 (lost, Some(format!("it is protected; release it with `lifeboat protect {short} --release`")))
             }
-            Err(error) if error.is_of_one_snapshot() => {
+            Err(error) if error.is_of_one_snapshot() && error.kind() == ErrorKind::Damage => {
                 let why =
                     format!("its top directory cannot be read; abandon it with `lifeboat forget {short}`");
                 (Losses::default(), Some(why))

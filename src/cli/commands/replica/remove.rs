@@ -35,16 +35,16 @@ pub fn run(args: &RemoveArgs, context: &Context) -> CommandResult {
     let only_here = only_at(&comparison, at, &client)?;
     let mut deleted = 0;
     if args.delete_objects {
+        if comparison.replicas.iter().any(Compared::is_damaged) {
+            return Err(Failure::new(ErrorKind::Damage, "the replicas' copies differ: nothing was deleted")
+                .hint("`lifeboat replica sync --deep` replaces bad copies with good ones"));
+        }
         if !only_here.is_empty() {
             return Err(Failure::new(
                 ErrorKind::Damage,
                 format!("{} only in `{}`: nothing was deleted", counted(&only_here), args.name),
             )
             .hint(format!("`lifeboat replica sync --from {}` copies them", args.name)));
-        }
-        if comparison.replicas.iter().any(Compared::is_damaged) {
-            return Err(Failure::new(ErrorKind::Damage, "the replicas' copies differ: nothing was deleted")
-                .hint("`lifeboat replica sync --deep` replaces bad copies with good ones"));
         }
         deleted = delete_all(&client, at)?;
     }
@@ -119,7 +119,7 @@ fn only_at(comparison: &Comparison, at: usize, client: &Client) -> Result<Vec<St
 /// Fails if an object written to `single`, the replica `at`, appears on another replica: a link, a mount or
 /// a second host name can give one store two addresses.
 fn refuse_alias(client: &Client, at: usize, single: &Client) -> Result<(), Failure> {
-    let probe = Key::new(format!("probe-{}", hex::encode(&random_bytes::<16>())))?;
+    let probe = Key::new(format!("probe/{}", hex::encode(&random_bytes::<16>())))?;
     single.create(&probe, "lifeboat replica remove".into())?;
     let members = replicas::set_of(client)?.members();
     let has_probe = |other: &usize| {

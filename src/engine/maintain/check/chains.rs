@@ -226,13 +226,19 @@ fn check_heads(
     }
     for (host, head) in chain::remembered(&context.repository.repository().history_dir()) {
         let links = hosts.get(&host).map_or(&[][..], Vec::as_slice);
-        let is_there = links.iter().any(|link| link.hash == head.hash);
         let client = context.repository.repository().client();
+        let is_hidden = || {
+            visibility.is_void(&head.id, head.epoch)
+                && (head.is_lost || head.was_overlooked(&host, client, &visibility.epoch))
+        };
+        let is_there = links.iter().any(|link| link.hash == head.hash) && !is_hidden();
         if damaged.contains(&host) || is_there || head.was_collected(&host, client, visibility) {
             continue;
         }
         let key = snapshot_key(&host, &head.id);
-        let what = "this machine's latest snapshot is gone or was replaced";
+        let next = links.iter().filter(|link| link.snapshot.previous == Some(head.hash));
+        findings.successors.extend(next.map(|link| (key.clone(), snapshot_key(&host, &link.snapshot.id))));
+        let what = "this machine's latest snapshot is gone or was replaced, or was missing during a prune";
         let finding = findings.damage("chain-head", key, what, HEAD_ADVICE);
         findings.loses_snapshot(finding, &head.id.to_string());
     }

@@ -17,7 +17,7 @@ use crate::maintain::check::report::{Findings, NO_LOSS};
 use crate::maintain::check::spares;
 use crate::pack::reader::{pack_key, pack_name};
 use crate::repo::copies::{has_copies, sound_directory};
-use crate::repo::epoch_store::{Standing, standing};
+use crate::repo::epoch_store::{self, EpochError, Standing, standing};
 use crate::repo::record;
 use crate::repo::session::{SESSION_CONTEXT, SessionRecord, parse_session_key};
 use crate::repo::slots::companions::is_companion;
@@ -170,13 +170,18 @@ const SESSION_ADVICE: &str = "wait until no backup runs, then delete the object"
 
 fn check_epoch(context: &Context<'_>, findings: &mut Findings) -> Result<Standing, CheckError> {
     let repository = context.repository.repository();
-    match standing(repository.client(), repository.keyring()) {
+    let known = if context.is_past { 0 } else { epoch_store::seen(&repository.history_dir()) };
+    let unless_older = |standing: Standing| match standing.epoch.number {
+        found if found < known => Err(EpochError::RolledBack { known, found }),
+        _ => Ok(standing),
+    };
+    match standing(repository.client(), repository.keyring()).and_then(unless_older) {
         Ok(standing) => {
             findings.counts.condemned_packs = standing.excluded.len() as u64;
             return Ok(standing);
         }
         Err(error) if error.kind() == crate::base::error_kind::ErrorKind::Damage => {
-            let advice = "backups refuse to run until then";
+            let advice = "`lifeboat prune`, and perhaps backups, refuse to run until it is repaired";
             findings.damage("epoch-damaged", epoch::PREFIX, error.to_string(), advice);
         }
         Err(error) => findings.unchecked(format!("{}: {}", epoch::PREFIX, chain(&error))),

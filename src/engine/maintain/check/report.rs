@@ -138,6 +138,9 @@ pub struct CheckReport {
     /// The known damage, to be recorded for later checks and backups.
     #[serde(skip)]
     pub known: KnownDamage,
+    /// Pairs of a lost snapshot's key and its successor's. The gap before that one is the same loss.
+    #[serde(skip)]
+    pub successors: Vec<(String, String)>,
     #[serde(flatten)]
     pub readings: Readings,
 }
@@ -158,7 +161,10 @@ impl CheckReport {
     /// Accepts the present damage of `object`; returns false if there is none.
     pub fn accept(&mut self, object: &str) -> bool {
         let mut is_any = false;
-        for finding in self.findings.iter().filter(|one| one.object == object) {
+        let follows = |key: &String| self.successors.iter().any(|(lost, next)| lost == object && next == key);
+        let is_meant =
+            |one: &&Finding| one.object == object || one.code == "chain-gap" && follows(&one.object);
+        for finding in self.findings.iter().filter(is_meant) {
             let parts = self.known.accepted.entry(finding.key()).or_default();
             parts.extend(finding.extent());
             parts.extend(finding.witnesses.iter().cloned());
@@ -233,6 +239,8 @@ pub struct Findings {
     lost_file_count: u64,
     pub lost_directory_count: u64,
     lost_snapshots: BTreeSet<String>,
+    /// See [`CheckReport::successors`].
+    pub successors: Vec<(String, String)>,
     /// Snapshots that any finding affects.
     affected: BTreeSet<SnapshotId>,
     /// Whether the key's role cannot read snapshots.
@@ -411,6 +419,7 @@ impl Findings {
             lost_directory_count: self.lost_directory_count,
             lost_snapshots: self.lost_snapshots,
             known,
+            successors: self.successors,
             readings,
         }
     }

@@ -57,6 +57,8 @@ pub enum CollectError {
          `lifeboat repair`, and as a last resort `lifeboat repair --snapshots`"
     )]
     Damaged { id: SnapshotId, path: String, source: Box<ReadError> },
+    #[error("nothing is collected while {path} of snapshot {id} cannot be read")]
+    Unread { id: SnapshotId, path: String, source: Box<ReadError> },
     /// A replica that is away may have what seems to be lost.
     #[error(
         "nothing is collected while replica {away} is out of reach: it may have what the others lack; run \
@@ -67,6 +69,8 @@ pub enum CollectError {
     Late,
     #[error("nothing is collected while too few replicas have {key}; run `lifeboat replica sync`")]
     Thin { key: String },
+    #[error("lifeboat cannot have written {key}: delete it, and find out who can write to the store")]
+    Junk { key: String },
     #[error("a segment of the index cannot be written")]
     Merge(#[source] SegmentError),
     /// Contents to be repacked cannot be read.
@@ -114,9 +118,10 @@ impl CollectError {
             CollectError::Decisions(error) => error.kind(),
             CollectError::Open(error) => error.kind(),
             CollectError::Snapshots(error) | CollectError::Snapshot { source: error, .. } => error.kind(),
-            CollectError::Damaged { source, .. } => source.kind(),
+            CollectError::Damaged { source, .. } | CollectError::Unread { source, .. } => source.kind(),
             CollectError::Repack(source) => source.kind(),
             CollectError::Thin { .. }
+            | CollectError::Junk { .. }
             | CollectError::Decision { .. }
             | CollectError::Lost { .. }
             | CollectError::Segment { .. } => ErrorKind::Damage,

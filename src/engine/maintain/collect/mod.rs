@@ -387,10 +387,13 @@ impl Run<'_> {
         if live.visibility.epoch.number != newest.epoch.number {
             return Ok(true);
         }
-        let mut heads = heads.unwrap_or_default();
+        let mut heads = heads.unwrap_or_else(|| Heads::begin(&newest.epoch));
         for entry in &self.listed {
-            let valid = entry.snapshot.iter().filter(|snapshot| live.visibility.counts(snapshot));
-            valid.for_each(|snapshot| heads.see(&entry.host, snapshot.sequence));
+            match &entry.snapshot {
+                Ok(snapshot) if live.visibility.counts(snapshot) => heads.see(&entry.host, snapshot.sequence),
+                Ok(_) => {}
+                Err(_) => heads.see_unreadable(&entry.id),
+            }
         }
         // Later snapshots are valid without the ledger. It names them so that their loss is noticed, and the
         // gaps that this collection leaves before them are not taken for one.

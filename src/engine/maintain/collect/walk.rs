@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 use std::thread;
 
+use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName, SnapshotId};
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::index::places::{Bits, Place, Places};
@@ -336,7 +337,12 @@ fn explain(error: Unmarked, id: &SnapshotId, path: &[u8]) -> CollectError {
     match error {
         Unmarked::Read(source) => {
             let path = if path.is_empty() { "/".into() } else { String::from_utf8_lossy(path).into_owned() };
-            CollectError::Damaged { id: *id, path, source: Box::new(source) }
+            match (*id, Box::new(source)) {
+                (id, source) if source.kind() == ErrorKind::Damage => {
+                    CollectError::Damaged { id, path, source }
+                }
+                (id, source) => CollectError::Unread { id, path, source },
+            }
         }
         Unmarked::Cache => CollectError::Cache,
     }

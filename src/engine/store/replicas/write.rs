@@ -92,6 +92,14 @@ impl Set {
             }
         }
         self.hand_over(key, &mut puts, &mut answers);
+        if puts.ended.contains(&Some(Put::New)) {
+            // Another machine may have found the object on one replica, and copied it ahead of this write.
+            for (at, put) in puts.ended.iter_mut().enumerate().filter(|(_, put)| **put == Some(Put::Exists)) {
+                if self.copy(at, key, body.len() as u64).await.is_ok_and(|found| found == body) {
+                    *put = Some(Put::New);
+                }
+            }
+        }
         self.conclude(key, puts, replaces).await
     }
 

@@ -105,3 +105,14 @@ fn a_decision_that_cannot_be_written_anew_stays_in_force() {
     assert!(matches!(client.put(&name, body("x")), Err(StoreError::Quorum { .. })));
     assert_eq!(memories.iter().map(MemoryStore::len).collect::<Vec<_>>(), [1, 1, 1]);
 }
+
+#[test]
+fn a_create_succeeds_although_another_machine_has_copied_the_object_ahead_of_it() {
+    for (copied, is_stored) in [("own", true), ("other", false)] {
+        let (memories, mut stores) = memories(3);
+        stores[2] = failing(stores[2].clone());
+        memories[1].create_now(&key("index/a"), &body(copied)).unwrap();
+        assert_eq!(client_of(stores).create(&key("index/a"), body("own")).is_ok(), is_stored);
+        assert_eq!(memories[0].len(), usize::from(is_stored));
+    }
+}
