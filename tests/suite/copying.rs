@@ -449,10 +449,31 @@ fn a_rewrite_does_not_displace_the_copies_and_a_snapshot_that_is_asked_for_is_no
     other.copied(&[]);
     let before = other.json(&["snapshots", "--json"]);
     assert_eq!(world.run(&["rewrite", "--all", "--exclude", "large"]).status, Some(0));
-    assert!(results(&other.copied(&[])).iter().all(|result| *result == "earlier"));
+    assert_eq!(results(&other.copied(&[])), ["earlier"; 3]);
+    assert_eq!(world.run(&["rewrite", "--all", "--tag", "later"]).status, Some(0));
+    assert_eq!(results(&other.copied(&[])), ["earlier"; 3]);
     assert_eq!(other.json(&["snapshots", "--json"]), before);
+    assert_eq!(world.run(&["protect", "latest"]).status, Some(0));
+    other.copied(&[]);
+    assert!(other.run(&["forget", "latest"]).stderr.contains("is protected"));
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     other.copied(&[]);
     assert_eq!(other.run(&["forget", "latest"]).status, Some(0));
     assert_eq!(other.copy(&["latest"]).status, Some(3));
+}
+
+#[test]
+fn a_rewritten_snapshot_is_copied_unless_that_very_backup_is_there() {
+    let world = World::new();
+    let other = Other::new(&world, "other", true);
+    for name in ["one", "two"] {
+        fs::create_dir(world.path(name)).unwrap();
+        ["kept", "secret"].iter().for_each(|file| fs::write(world.path(name).join(file), name).unwrap());
+    }
+    let back_up = |name| world.json(&["backup", name, "--time", "2020-01-01", "--json"])["snapshot"].clone();
+    back_up("one");
+    other.copied(&[]);
+    let second = back_up("two");
+    assert_eq!(world.run(&["rewrite", second.as_str().unwrap(), "--exclude", "secret"]).status, Some(0));
+    assert_eq!(results(&other.copied(&[])).iter().filter(|result| **result == "copied").count(), 1);
 }

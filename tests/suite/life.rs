@@ -906,8 +906,12 @@ fn a_host_notices_a_snapshot_that_was_away_during_a_prune_and_is_back() {
 #[test]
 fn a_loss_that_a_host_has_noticed_stops_prune_everywhere_until_the_snapshot_is_back() {
     let world = World::new();
-    let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
-    let newest = world.objects("snapshots").into_iter().find(|path| path.ends_with(&all[1])).unwrap();
+    let old = back_up(&world, 1);
+    back_up(&world, 2);
+    // The lost snapshot is the only one since the last prune.
+    assert_eq!(elsewhere(&world, &["forget", &old, "--prune"]).status, Some(0));
+    let lost = back_up(&world, 3);
+    let newest = world.objects("snapshots").into_iter().find(|path| path.ends_with(&lost)).unwrap();
     fs::rename(&newest, world.path("away")).unwrap();
     assert_eq!(world.run(&["backup", "source"]).status, Some(4));
     assert_eq!(["check", "prune"].map(|command| elsewhere(&world, &[command]).status), [Some(4); 2]);

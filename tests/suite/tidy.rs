@@ -296,7 +296,7 @@ const BUDGETS: &[(&str, usize)] = &[
     ("notify", 3970),
     ("pack", 500),
     ("plan", 7950),
-    ("remake", 1850),
+    ("remake", 1890),
     ("repo", 9370),
     ("restore", 6560),
     ("runbook", 7590),

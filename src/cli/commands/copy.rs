@@ -214,7 +214,7 @@ fn copy_each(
 ) -> Result<(), RemakeError> {
     for snapshot in chosen {
         let mut fate = copier.plan(snapshot);
-        if heals && matches!(fate, CopyResult::Present { .. }) {
+        if heals && matches!(fate, CopyResult::Present { .. } | CopyResult::Earlier { .. }) {
             copier.heal(snapshot)?;
         }
         if matches!(fate, CopyResult::Planned) {
@@ -236,7 +236,7 @@ fn copy_each(
 
 fn print_result(context: &Context, document: &Document<'_>) -> CommandResult {
     let mut text = String::new();
-    let (mut copied, mut present) = (0, 0);
+    let (mut copied, mut present, mut rewritten) = (0, 0, 0);
     for Row { fate, name, .. } in document.snapshots {
         let line = match fate {
             CopyResult::Copied { copy, stored_bytes, .. } => {
@@ -255,11 +255,11 @@ fn print_result(context: &Context, document: &Document<'_>) -> CommandResult {
                 format!("{name} was copied before: {}", copy.short())
             }
             CopyResult::Earlier { copy } => {
-                present += 1;
-                format!(
-                    "{name} was copied before it was rewritten: {} still has the removed files",
-                    copy.short()
-                )
+                (present, rewritten) = (present + 1, rewritten + 1);
+                if context.output.verbose == 0 {
+                    continue;
+                }
+                format!("{name} was rewritten since it was copied: {}", copy.short())
             }
             CopyResult::Incomplete { copy, .. } => {
                 present += 1;
@@ -282,6 +282,10 @@ fn print_result(context: &Context, document: &Document<'_>) -> CommandResult {
                 text.push_str(&format!("    {}\n", escape::text(&format!("{}: {}", loss.path, loss.why))));
             }
         }
+    }
+    if rewritten > 0 {
+        let count = format::counted(rewritten, "snapshot was", "snapshots were");
+        text.push_str(&format!("{count} rewritten after being copied; `rewrite` does not change copies\n"));
     }
     let verb = if document.dry_run { "to copy" } else { "copied" };
     text.push_str(&format!(

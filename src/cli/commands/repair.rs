@@ -59,8 +59,9 @@ pub struct Args {
     /// Replace a record of `prune` and `key remove` that has no intact copy
     ///
     /// A last resort, so that backups and `lifeboat prune` work again; put `epochs/` back from another copy
-    /// if you can. No snapshot is hidden by it. But removed keys may be valid again, as may snapshots that
-    /// they signed after their removal, and snapshots that were lost may no longer be missed.
+    /// if you can. Removed keys may be valid again, as may snapshots that they signed after their removal,
+    /// and snapshots that were lost may no longer be missed. If you had brought back a removed key's
+    /// snapshot with `undelete`, do that again.
     #[arg(long)]
     pub epochs: bool,
 }

@@ -102,8 +102,8 @@ fn finish(
             return Err(chain_error(error));
         }
     };
-    (snapshot.sequence, snapshot.previous) = (chain.sequence, chain.previous);
-    snapshot.machine.iter_mut().for_each(|machine| machine.sequence = Some(chain.sequence));
+    chain.link(&mut snapshot);
+    snapshot.machine.iter_mut().for_each(|machine| machine.sequence = Some(snapshot.sequence));
     snapshot.finished = context.clock.now();
     if let Some(text) = clock::doubt(snapshot.finished, &chain.stored) {
         repository.listener().warn(&text);
@@ -414,6 +414,7 @@ impl Run<'_> {
             origin: None,
             replaces: None,
             is_untrusted: false,
+            follows_loss: false,
             machine: self.indexed.repository().machine(started),
             twin: None,
         }

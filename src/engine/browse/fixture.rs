@@ -198,6 +198,7 @@ impl Fixture {
             origin: None,
             replaces: None,
             is_untrusted: false,
+            follows_loss: false,
             machine: None,
             twin: None,
         };

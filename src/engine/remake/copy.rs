@@ -54,12 +54,19 @@ pub enum CopyResult {
     Present { copy: SnapshotId },
     /// The target's copy lacks data that is damaged in the source, and this run could not improve it.
     Incomplete { copy: SnapshotId, lost: Losses },
-    /// The target has a copy of the snapshot as it was before `rewrite` removed files from it.
+    /// The target has another version of this rewritten snapshot, and keeps that.
     Earlier { copy: SnapshotId },
     /// The target had a copy, but it was forgotten there.
     Forgotten { copy: SnapshotId },
     /// No part of the snapshot can be read.
     Unreadable { why: String },
+}
+
+/// Identifies a backup by what `rewrite`, `repair` and `copy` never change: host, job, sources and times.
+type Backup = (String, Option<String>, Vec<String>, [Timestamp; 2]);
+
+fn backup_of(one: &Snapshot) -> Backup {
+    (one.host.clone(), one.job.clone(), one.sources.clone(), [one.time, one.finished])
 }
 
 /// A snapshot in the target repository.
@@ -94,8 +101,8 @@ pub struct Copier<'a> {
     snapshots: &'a [Snapshot],
     target: Target<'a>,
     copies: HashMap<Origin, Copy>,
-    /// The visible copies in the target, by host and time, which `rewrite` does not change.
-    moments: HashMap<(String, Timestamp), SnapshotId>,
+    /// The target's visible version of each backup, with its faults; of several, the one with the fewest.
+    versions: HashMap<Backup, (u64, SnapshotId)>,
     /// Incomplete copies superseded by a better copy in the target.
     superseded: Vec<SnapshotId>,
     /// Protected snapshots of both repositories.
@@ -122,10 +129,14 @@ impl<'a> Copier<'a> {
         let is_believed = |one: &&Snapshot| one.signer.as_ref().is_some_and(|by| by.role >= Role::Maintainer);
         let believed: HashSet<SnapshotId> =
             stored.iter().filter(is_wanted).filter(is_believed).map(|one| one.id).collect();
-        let is_shown_copy =
-            |one: &&Snapshot| one.origin.is_some() && is_believed(one) && visibility.shows(one);
-        let moments = stored.iter().filter(is_shown_copy).map(|one| ((one.host.clone(), one.time), one.id));
-        let moments = moments.collect();
+        let origins: HashSet<Origin> = snapshots.iter().filter_map(Snapshot::believed_origin).collect();
+        let mut versions = HashMap::new();
+        for one in stored.iter().filter(|one| visibility.shows(one)) {
+            if is_believed(&one) || origins.contains(&Origin { repository: target.id(), snapshot: one.id }) {
+                let best = versions.entry(backup_of(one)).or_insert((one.faults, one.id));
+                *best = (one.faults, one.id).min(*best);
+            }
+        }
         let (mut copies, mut superseded): (HashMap<Origin, Copy>, _) = (HashMap::new(), Vec::new());
         for snapshot in stored {
             let is_forgotten = visibility.decisions.is_forgotten(&snapshot.id);
@@ -147,7 +158,7 @@ impl<'a> Copier<'a> {
         let mut protected = visibility.decisions.protected(context.clock.now());
         protected.extend(Decisions::read(source.client(), source.keyring())?.protected(context.clock.now()));
         let target = Target::new(target, context);
-        Ok(Self { reading, context, snapshots, target, copies, moments, superseded, protected, reuse })
+        Ok(Self { reading, context, snapshots, target, copies, versions, superseded, protected, reuse })
     }
 
     /// True if both repositories use the same chunk ids, so that no file needs rechunking.
@@ -186,8 +197,9 @@ impl<'a> Copier<'a> {
     /// The copy of what the rewritten `snapshot` was before. A second copy would take its place in the
     /// target's retention, so a mistaken `rewrite` would cost the files in both repositories.
     fn earlier_version(&self, snapshot: &Snapshot) -> Option<SnapshotId> {
-        snapshot.replaces?;
-        self.moments.get(&(snapshot.host.clone(), snapshot.time)).copied()
+        let (faults, id) = self.versions.get(&backup_of(snapshot))?;
+        let is_derived = snapshot.replaces.is_some() || snapshot.origin.is_some();
+        (is_derived && *faults <= snapshot.faults).then_some(*id)
     }
 
     fn copy_of(&self, snapshot: &Snapshot) -> Option<&Copy> {
@@ -257,7 +269,8 @@ impl<'a> Copier<'a> {
     /// Protects the complete copy of `snapshot` if the original is protected and the copy is not.
     pub fn protect(&self, snapshot: &Snapshot) -> Result<(), RemakeError> {
         let copy = self.copy_of(snapshot).filter(|copy| !copy.is_forgotten && !copy.lacks(snapshot));
-        let bare = copy.map(|copy| copy.snapshot.id).filter(|id| !self.protected.contains_key(id));
+        let copy = copy.map(|copy| copy.snapshot.id).or_else(|| self.earlier_version(snapshot));
+        let bare = copy.filter(|id| !self.protected.contains_key(id));
         bare.zip(self.protected.get(&snapshot.id))
             .map_or(Ok(()), |(id, until)| self.target.protect(id, *until))
     }
@@ -271,7 +284,7 @@ impl<'a> Copier<'a> {
 
     /// Re-uploads data that the target has lost from its copy of `snapshot`. Skips rewritten copies.
     pub fn heal(&mut self, snapshot: &Snapshot) -> Result<(), RemakeError> {
-        if self.copy_of(snapshot).is_none_or(|copy| copy.snapshot.replaces.is_some()) {
+        if self.copy_of(snapshot).is_some_and(|copy| copy.snapshot.replaces.is_some()) {
             return Ok(());
         }
         let (reading, context, reuse) = (self.reading, self.context, self.reuse);

@@ -85,7 +85,7 @@ impl<'a> Target<'a> {
         };
         let segments = session.segments();
         (snapshot.id, snapshot.epoch) = (session.id(), session.epoch());
-        (snapshot.sequence, snapshot.previous) = (chain.sequence, chain.previous);
+        chain.link(&mut snapshot);
         (snapshot.segments, snapshot.last_segment) = (segments.names.len() as u32, segments.last);
         snapshot.tool = concat!("lifeboat ", env!("CARGO_PKG_VERSION")).into();
         let hash = session.commit(keyring, &snapshot)?;

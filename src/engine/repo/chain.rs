@@ -17,7 +17,7 @@ use crate::repo::epoch::Epoch;
 use crate::repo::heads::Heads;
 use crate::repo::keyring::Keyring;
 use crate::repo::layout::host_for_key;
-use crate::repo::snapshot::{parse_key, snapshot_key};
+use crate::repo::snapshot::{Snapshot, parse_key, snapshot_key};
 use crate::repo::visible::Visibility;
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
@@ -129,9 +129,10 @@ pub struct Chain {
     /// `None` without a state directory. Concurrent backups may then fork the chain, which `check` reports.
     _lock: Option<Lock>,
     /// The number of the next snapshot.
-    pub sequence: u64,
+    sequence: u64,
     /// The value of the next snapshot's `previous` field.
-    pub previous: Option<ObjectHash>,
+    previous: Option<ObjectHash>,
+    follows_loss: bool,
     /// The store's timestamps of the host's snapshots, plus the head's commit time by the local clock.
     pub stored: Vec<Timestamp>,
 }
@@ -167,6 +168,7 @@ impl Chain {
         let count = times.fold(listed.len() as u64, u64::max);
         let finished = head.as_ref().and_then(|head| head.finished);
         let has = |id: &SnapshotId| listed.iter().any(|meta| id_of(meta) == Some(*id));
+        let mut follows_loss = false;
         let (sequence, previous) = match (head, newest) {
             (None, newest) => (count + 1, newest.map(|(_, hash)| hash)),
             (Some(head), newest) if !has(&head.id) => {
@@ -174,7 +176,8 @@ impl Chain {
                 let known = std::fs::read(&lost).ok().and_then(|bytes| Head::decode(&bytes));
                 let _ = if known.is_some() { Ok(()) } else { atomic_write(&lost, &head.encode()) };
                 // The gap after a lost snapshot shows every machine that its data must not be pruned.
-                let newest = newest.filter(|_| !known.is_some_and(|known| known.is_lost));
+                follows_loss = known.is_some_and(|known| known.is_lost);
+                let newest = newest.filter(|_| !follows_loss);
                 (head.sequence.max(count) + 1, Some(newest.map_or(head.hash, |(_, hash)| hash)))
             }
             // The store is newer than this host's record: the host was restored, or its name is used twice.
@@ -182,7 +185,13 @@ impl Chain {
             (Some(head), _) => (head.sequence + 1, Some(head.hash)),
         };
         let stored = listed.iter().filter_map(|meta| meta.modified).chain(finished).collect();
-        Ok(Self { path, _lock: lock, sequence, previous, stored })
+        Ok(Self { path, _lock: lock, sequence, previous, follows_loss, stored })
+    }
+
+    /// Makes `snapshot` the next in the chain.
+    pub fn link(&self, snapshot: &mut Snapshot) {
+        (snapshot.sequence, snapshot.previous) = (self.sequence, self.previous);
+        snapshot.follows_loss = self.follows_loss;
     }
 
     /// Records the snapshot that was just committed as the new head.

@@ -86,6 +86,9 @@ pub struct Snapshot {
     /// True if derived from a snapshot by a revoked key. The signer then does not vouch for the contents.
     #[serde(default, rename = "untrusted", skip_serializing_if = "std::ops::Not::not")]
     pub is_untrusted: bool,
+    /// True if the host knew that the snapshot before this one was lost, and not deleted by a collection.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub follows_loss: bool,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub machine: Option<Machine>,
     /// The machine's short name, if several machines share its host name. Not part of the record.

@@ -143,8 +143,10 @@ pub fn gaps<'a>(links: &[(&'a Snapshot, ObjectHash)], visibility: &Visibility) -
     let begins = since().filter(|(snapshot, _)| snapshot.previous.is_none_or(|hash| !recent.contains(&hash)));
     let first = begins.min_by_key(|(snapshot, _)| (snapshot.time, snapshot.id));
     let collected = first.filter(|_| settled > 0).and_then(|(snapshot, _)| snapshot.previous);
-    let is_lost = |hash: ObjectHash| !all.contains(&hash) && Some(hash) != collected;
-    since().filter(|(snapshot, _)| snapshot.previous.is_some_and(is_lost)).map(|(one, _)| *one).collect()
+    let is_gap = |one: &&Snapshot| {
+        one.previous.is_some_and(|hash| !all.contains(&hash) && (Some(hash) != collected || one.follows_loss))
+    };
+    since().map(|(one, _)| *one).filter(is_gap).collect()
 }
 
 fn check_chain(

@@ -37,6 +37,7 @@ pub fn snapshot(number: u8, host: &str, job: Option<&str>, days: i64) -> Snapsho
         origin: None,
         replaces: None,
         is_untrusted: false,
+        follows_loss: false,
         machine: None,
         twin: None,
     }

@@ -240,6 +240,7 @@ impl World {
             origin: None,
             replaces: None,
             is_untrusted: false,
+            follows_loss: false,
             machine: None,
             twin: None,
         };
