@@ -172,10 +172,10 @@ impl Context {
 
     /// The name of the configured repository that has the store `url` among its replicas.
     pub fn replicated_with(&self, url: &str) -> Option<&str> {
-        let has_it = |(name, repository): &(&String, _)| {
-            self.choice(name, *repository).replicas.iter().any(|spec| place::is_same(&spec.url, url))
-        };
-        self.settings().ok()?.repository.iter().find(has_it).map(|(name, _)| name.as_str())
+        let has_it =
+            |choice: RepositoryChoice| choice.replicas.iter().any(|one| place::is_same(&one.url, url));
+        let mut all = self.settings().ok()?.repository.iter();
+        all.find(|(name, repository)| has_it(self.choice(name, repository))).map(|(name, _)| name.as_str())
     }
 
     /// The value of `--repo`, or else of `LIFEBOAT_REPO`.
