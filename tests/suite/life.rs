@@ -773,8 +773,13 @@ fn a_prune_elsewhere_does_not_hide_from_a_host_that_its_newest_snapshot_is_lost(
         check.status == Some(4) && check.stdout.contains(&all[2])
     };
     assert!(is_alarmed());
-    world.run(&["backup", "source"]);
-    assert_eq!(elsewhere(&world, &["forget", &all[1], "--prune"]).status, Some(0));
+    let backup = world.run(&["backup", "source", "--json"]);
+    let backup: serde_json::Value = serde_json::from_str(&backup.stdout).unwrap();
+    assert_eq!(elsewhere(&world, &["forget", &all[1], "--prune"]).status, Some(4), "the gap shows the loss");
+    let next = lost.with_file_name(backup["snapshot"].as_str().unwrap());
+    let gap = next.strip_prefix(world.path("repo")).unwrap().to_str().unwrap();
+    assert_eq!(elsewhere(&world, &["check", "--accept", gap]).status, Some(0));
+    assert_eq!(elsewhere(&world, &["prune"]).status, Some(0));
     assert!(is_alarmed(), "later snapshots and collections do not end the alarm");
     fs::rename(world.path("away"), &lost).unwrap();
     assert!(world.run(&["snapshots"]).stderr.contains(&all[2]), "it came back too late");
