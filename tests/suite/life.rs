@@ -843,7 +843,8 @@ fn the_spare_copy_of_a_list_that_a_killed_prune_left_is_no_damage() {
         }
     }
     let check = elsewhere(&world, &["check"]);
-    assert!(!lists.is_empty() && !check.stdout.contains("epochs/"), "{check:?}");
+    assert!(!lists.is_empty() && check.stdout.contains("1 snapshot,"), "{check:?}");
+    assert!(!check.stdout.contains("epochs/"), "{check:?}");
 }
 
 #[test]

@@ -1237,3 +1237,15 @@ fn an_indexed_pack_that_each_replica_has_damaged_elsewhere_is_replaced_by_the_ad
     world.lose("c");
     world.assert_restores("out");
 }
+
+#[test]
+fn a_sync_keeps_the_last_copy_of_a_protection_while_its_snapshot_is_missing() {
+    let world = Replicated::new();
+    world.expect(0, &["backup", "sample"]);
+    world.expect(0, &["protect", "latest"]);
+    NAMES.iter().for_each(|name| world.lose(&format!("{name}/snapshots")));
+    ["a", "b"].iter().for_each(|name| fs::remove_dir_all(world.path(name).join("decisions")).unwrap());
+    world.run(&["replica", "sync"]);
+    NAMES.iter().for_each(|name| world.bring_back(&format!("{name}/snapshots")));
+    assert!(world.expect(2, &["forget", "latest"]).stderr.contains("is protected"));
+}

@@ -117,8 +117,8 @@ fn judge_records(
     verdicts: &mut Classification,
 ) {
     let mut spent = visibility.decisions.spent(valid);
-    // A replica that is away may have a decision that an undo must still cancel.
-    spent.retain(|one| one.kind != DecisionKind::Undo);
+    // A replica that is away may have a protected snapshot, or a decision that an undo must still cancel.
+    spent.retain(|one| one.kind == DecisionKind::Forget);
     let is_spent = |key: &&String| {
         let key = spare::original_of(key).unwrap_or(key);
         key.starts_with(SESSIONS_PREFIX)

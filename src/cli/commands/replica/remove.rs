@@ -122,12 +122,15 @@ fn refuse_alias(client: &Client, at: usize, single: &Client) -> Result<(), Failu
     let probe = Key::new(format!("probe/{}", hex::encode(&random_bytes::<16>())))?;
     single.create(&probe, "lifeboat replica remove".into())?;
     let members = replicas::set_of(client)?.members();
-    let has_probe = |other: &usize| {
-        *other != at
-            && client.with_replicas(|set| set.copy(*other, &probe, 64)).is_some_and(|copy| copy.is_ok())
+    let mut others = (0..members.len()).filter(|other| *other != at && members[*other].store().is_some());
+    let look = |other| match client.with_replicas(|set| set.copy(other, &probe, 64))? {
+        Err(error) if error.is_not_found() => None,
+        // A replica that does not answer may be the same store too.
+        copy => Some(copy.map(|_| other)),
     };
-    let alias = (0..members.len()).find(has_probe);
+    let alias = others.find_map(look);
     single.delete(&probe)?;
+    let alias = alias.transpose()?;
     alias.map_or(Ok(()), |other| {
         let (name, other) = (&members[at].spec.name, &members[other].spec.name);
         Err(Failure::usage(format!("{name} and {other} are the same store: nothing was deleted"))
