@@ -19,6 +19,7 @@ use crate::cli::secrets::{PassphraseSource, TRIES};
 use crate::cli::settings::model::JobSettings;
 use crate::crypto::identities::{IdentitySet, unlock_file};
 use crate::crypto::prompts::Prompts;
+use crate::maintain::collect::lost;
 use crate::repo::chain;
 use crate::repo::clock;
 use crate::repo::config::{Config, ConfigError};
@@ -27,6 +28,8 @@ use crate::repo::pin::Known;
 use crate::repo::revoke;
 use crate::repo::slots::SlotError;
 use crate::repo::slots::export::{Exported, is_export};
+use crate::repo::snapshot;
+use crate::repo::visible::Visibility;
 use crate::store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -242,6 +245,19 @@ pub fn refuse_single_replica(
     };
     let text = format!("{doing} on a single replica of {name} could destroy data that the others need");
     Err(Failure::usage(text).hint(format!("use --repo {name}")))
+}
+
+/// True if the record of a snapshot is gone, and nobody has accepted that.
+pub fn has_lost_records(context: &Context, repository: &Repository) -> Result<bool, Failure> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let visibility = Visibility::read(client, keyring)?;
+    let is_lost = lost::refuse(repository, &snapshot::list_all(client, keyring)?, &visibility).is_err();
+    if is_lost {
+        context
+            .output
+            .warn("the record of a snapshot is lost and cannot be rebuilt; `lifeboat check` says more");
+    }
+    Ok(is_lost)
 }
 
 /// Keeps other processes on this machine from writing epoch records, on a store without conditional writes:

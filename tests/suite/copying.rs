@@ -477,3 +477,15 @@ fn a_rewritten_snapshot_is_copied_unless_that_very_backup_is_there() {
     assert_eq!(world.run(&["rewrite", second.as_str().unwrap(), "--exclude", "secret"]).status, Some(0));
     assert_eq!(results(&other.copied(&[])).iter().filter(|result| **result == "copied").count(), 1);
 }
+
+#[test]
+fn a_copy_of_everything_ends_with_4_while_a_snapshot_is_lost() {
+    let world = World::new();
+    history(&world);
+    let other = Other::new(&world, "other", true);
+    let middle = world.json(&["snapshots", "--json"])["snapshots"][1]["id"].as_str().unwrap().to_owned();
+    fs::remove_file(world.objects("snapshots").into_iter().find(|path| path.ends_with(&middle)).unwrap())
+        .unwrap();
+    let run = other.copy(&[]);
+    assert!(run.status == Some(4) && run.stdout.contains("2 snapshots copied"), "{run:?}");
+}

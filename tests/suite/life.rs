@@ -935,3 +935,38 @@ fn check_names_epoch_records_that_are_gone() {
     fs::remove_dir_all(world.path("repo/epochs")).unwrap();
     assert!(world.run(&["check"]).stdout.contains("has seen epoch 4"));
 }
+
+fn record_of(world: &World, id: &str) -> std::path::PathBuf {
+    world.objects("snapshots").into_iter().find(|path| path.ends_with(id)).unwrap()
+}
+
+#[test]
+fn any_machine_misses_a_newest_snapshot_that_is_protected_or_that_an_idle_prune_has_seen() {
+    for words in [&["protect", "latest"][..], &["prune"]] {
+        let world = World::new();
+        let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
+        assert_eq!(elsewhere(&world, words).status, Some(0));
+        fs::remove_file(record_of(&world, &all[1])).unwrap();
+        let check = elsewhere(&world, &["check"]);
+        assert!(check.status == Some(4) && check.stdout.contains(&all[1]), "{words:?} {check:?}");
+        assert_eq!(elsewhere(&world, &["prune"]).status, Some(4), "{words:?}");
+    }
+}
+
+#[test]
+fn an_accepted_gap_covers_neither_another_loss_nor_the_same_one_again() {
+    for comes_back in [false, true] {
+        let world = World::new();
+        let all: Vec<String> = (1..=4).map(|number| back_up(&world, number)).collect();
+        let (lost, next) = (record_of(&world, &all[2]), record_of(&world, &all[3]));
+        fs::rename(&lost, world.path("away")).unwrap();
+        let gap = next.strip_prefix(world.path("repo")).unwrap().to_str().unwrap();
+        assert_eq!(world.run(&["check", "--accept", gap]).status, Some(0));
+        if comes_back {
+            fs::rename(world.path("away"), &lost).unwrap();
+            assert_eq!(world.run(&["check"]).status, Some(0));
+        }
+        fs::remove_file(if comes_back { lost } else { record_of(&world, &all[1]) }).unwrap();
+        assert_eq!(world.run(&["prune"]).status, Some(4), "{comes_back}");
+    }
+}

@@ -122,6 +122,10 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     if chosen.is_empty() && !all.is_empty() {
         return Err(Failure::usage("no snapshot matches").hint("`lifeboat snapshots` lists them"));
     }
+    // Damaged records have been reported above, and must not stop the copy.
+    let lacks_snapshots = args.snapshots.is_empty()
+        && !context.has_read_past_damage()
+        && opening::has_lost_records(context, &source)?;
     let indexed = source.load_index()?;
     let progress = context.output.progress();
     let reading = Reading { repository: &indexed, monitor: &progress, interrupt, threads: process::cpus() };
@@ -167,7 +171,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         CopyResult::Copied { lost, .. } | CopyResult::Incomplete { lost, .. } => lost.count > 0,
         fate => matches!(fate, CopyResult::Unreadable { .. }),
     };
-    Ok(if rows.iter().any(is_damaged) {
+    Ok(if lacks_snapshots || rows.iter().any(is_damaged) {
         Outcome::Told(ErrorKind::Damage)
     } else if !args.snapshots.is_empty()
         && rows.iter().any(|row| matches!(row.fate, CopyResult::Forgotten { .. }))
@@ -277,7 +281,7 @@ fn print_result(context: &Context, document: &Document<'_>) -> CommandResult {
             && lost.count > 0
         {
             let missing = format::counted(lost.count, "entry is", "entries are");
-            text.push_str(&format!("  {missing} damaged here, and incomplete in the copy\n"));
+            text.push_str(&format!("  {missing} incomplete in the copy, because of damage here\n"));
             for loss in lost.named.iter().take(SHOWN) {
                 text.push_str(&format!("    {}\n", escape::text(&format!("{}: {}", loss.path, loss.why))));
             }

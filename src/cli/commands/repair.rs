@@ -9,14 +9,11 @@ use crate::cli::commands::replica::heal::heal;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas, versions};
-use crate::maintain::collect::lost;
 use crate::maintain::repair::{RepairReport, repair_index};
 use crate::maintain::restart;
 use crate::repo::damage;
 use crate::repo::epoch_store::EpochError;
 use crate::repo::open::Repository;
-use crate::repo::snapshot;
-use crate::repo::visible::Visibility;
 use crate::store::replicas::compare::Depth;
 use crate::sys::clock::SystemClock;
 use crate::sys::process;
@@ -103,13 +100,18 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     versions::settle(context, &repository, args.dry_run)?;
     // A lost pack does not matter if no snapshot turns out to need it.
     let has_lost_data = !damaged.is_empty() || !args.snapshots && !report.packs_lost.is_empty();
-    Ok(if has_lost_records(context, &repository)? || has_lost_data || !report.objects_lost.is_empty() {
-        Outcome::Told(ErrorKind::Damage)
-    } else if args.dry_run {
-        Outcome::Done
-    } else {
-        replicas::ended(context, repository.client())
-    })
+    Ok(
+        if opening::has_lost_records(context, &repository)?
+            || has_lost_data
+            || !report.objects_lost.is_empty()
+        {
+            Outcome::Told(ErrorKind::Damage)
+        } else if args.dry_run {
+            Outcome::Done
+        } else {
+            replicas::ended(context, repository.client())
+        },
+    )
 }
 
 /// Replaces the newest epoch record if it is lost.
@@ -129,19 +131,6 @@ fn replace_epoch(args: &Args, context: &Context, repository: &Repository) -> Res
          show it, forget what it has signed since, and run `lifeboat key rotate`"
     ));
     Ok(())
-}
-
-/// True if the record of a snapshot is gone, and nobody has accepted that.
-fn has_lost_records(context: &Context, repository: &Repository) -> Result<bool, Failure> {
-    let (client, keyring) = (repository.client(), repository.keyring());
-    let visibility = Visibility::read(client, keyring)?;
-    let is_lost = lost::refuse(repository, &snapshot::list_all(client, keyring)?, &visibility).is_err();
-    if is_lost {
-        context
-            .output
-            .warn("the record of a snapshot is lost and cannot be rebuilt; `lifeboat check` says more");
-    }
-    Ok(is_lost)
 }
 
 /// Replaces the replicas' bad copies, and returns their keys. Objects without a good copy are left to the

@@ -174,6 +174,12 @@ impl<'a> Copier<'a> {
                 .map_or(CopyResult::Planned, |copy| CopyResult::Earlier { copy }),
             Some(copy) if copy.lacks(snapshot) => CopyResult::Planned,
             Some(Copy { snapshot, is_forgotten: true }) => CopyResult::Forgotten { copy: snapshot.id },
+            // A rewritten copy is not replaced, because that would bring back what was removed from it.
+            Some(Copy { snapshot: copy, .. }) if copy.faults > snapshot.faults => {
+                let mut lost = Losses::default();
+                lost.count = copy.faults - snapshot.faults;
+                CopyResult::Incomplete { copy: copy.id, lost }
+            }
             Some(Copy { snapshot, .. }) => CopyResult::Present { copy: snapshot.id },
         }
     }
@@ -232,6 +238,7 @@ impl<'a> Copier<'a> {
         let (reading, context, reuse) = (self.reading, self.context, self.reuse);
         let mut lost = Losses::default();
         let before = self.copy_of(snapshot).map(|copy| (copy.snapshot.id, copy.snapshot.faults));
+        let tags = self.copy_of(snapshot).map_or(&snapshot.tags, |copy| &copy.snapshot.tags).clone();
         let made = self.target.commit(&snapshot.host, |place| {
             let reference = reference.as_ref().filter(|_| place.is_whole);
             let walk = Walk { reading, place, reuse };
@@ -248,6 +255,7 @@ impl<'a> Copier<'a> {
                 attachments: with_losses(&snapshot.attachments, &lost),
                 origin: Some(origin),
                 replaces: None,
+                tags: tags.clone(),
                 is_untrusted,
                 ..snapshot.clone()
             }))

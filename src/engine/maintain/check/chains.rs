@@ -46,7 +46,7 @@ pub fn check_snapshots(
     let repository = context.repository.repository();
     let visibility =
         Visibility::read(repository.client(), repository.keyring()).map_err(SnapshotError::from)?;
-    let mut missing = visibility.ledger.clone();
+    let mut missing = visibility.expected();
     let listed = snapshot::list_all(repository.client(), repository.keyring())?;
     let mut hosts: BTreeMap<String, Vec<Link>> = BTreeMap::new();
     let mut damaged_hosts: HashSet<String> = HashSet::new();
@@ -77,7 +77,7 @@ pub fn check_snapshots(
         }
     }
     for id in missing {
-        let what = "the snapshot existed at the last prune, and lifeboat has not deleted it since";
+        let what = "the snapshot is protected, or existed at the last prune, and lifeboat has not deleted it";
         let finding = findings.damage("snapshot-missing", format!("snapshot {id}"), what, CHAIN_ADVICE);
         findings.loses_snapshot(finding, &id.to_string());
     }
@@ -167,7 +167,7 @@ fn check_chain(
         let key = snapshot_key(&host_for_key(host), &snapshot.id);
         let what = format!("the preceding snapshot of host {host} is gone or was replaced");
         let more =
-            lost_since(known.accepted.get(&format!("chain-gap {key}")), links, visibility.epoch.settled);
+            lost_since(known.accepted.get(&format!("chain-gap {key}")), &chain, visibility.epoch.settled);
         let finding = findings.damage("chain-gap", key, what.clone(), CHAIN_ADVICE);
         if more.is_empty() {
             findings.explain(finding, "the missing snapshot cannot be restored; the others can");
@@ -205,11 +205,15 @@ const WITNESS: &str = "there ";
 
 /// The ids of snapshots that have disappeared since a gap was accepted. Skips snapshots from before the last
 /// collection: they may have been forgotten, and the ledger covers them.
-fn lost_since(accepted: Option<&BTreeSet<String>>, links: &[Link], settled: u64) -> Vec<String> {
+pub fn lost_since(
+    accepted: Option<&BTreeSet<String>>,
+    links: &[(&Snapshot, ObjectHash)],
+    settled: u64,
+) -> Vec<String> {
     let is_lost = |text: &&str| {
         let epoch = text.split_once(' ').and_then(|(epoch, _)| epoch.parse::<u64>().ok());
         epoch.is_some_and(|epoch| epoch >= settled)
-            && !links.iter().any(|link| text.ends_with(&link.snapshot.id.to_string()))
+            && !links.iter().any(|(snapshot, _)| text.ends_with(&snapshot.id.to_string()))
     };
     let witnesses = accepted.into_iter().flatten().filter_map(|part| part.strip_prefix(WITNESS));
     witnesses.filter(is_lost).filter_map(|text| Some(text.split_once(' ')?.1.to_owned())).collect()

@@ -170,7 +170,7 @@ fn check_once(
         findings.settle(known, used, lacks_index);
     }
     let mut known = damage.known(known, &listing.packs);
-    known.snapshots = snapshots.map_or(known.snapshots, |checked| findings.affected(&checked));
+    snapshots.iter().for_each(|checked| findings.update(&mut known, checked));
     Ok(Some(findings.finish(known, readings)))
 }
 

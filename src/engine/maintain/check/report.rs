@@ -332,9 +332,14 @@ impl Findings {
         }
     }
 
-    /// The ids of those `snapshots` that any finding affects.
-    pub fn affected(&self, snapshots: &[Snapshot]) -> BTreeSet<SnapshotId> {
-        snapshots.iter().map(|one| one.id).filter(|id| self.affected.contains(id)).collect()
+    /// Records which `snapshots` are damaged, and ends the acceptance of lost records that are back.
+    /// An acceptance that outlived its loss would cover the next one.
+    pub fn update(&self, known: &mut KnownDamage, snapshots: &[Snapshot]) {
+        known.snapshots =
+            snapshots.iter().map(|one| one.id).filter(|id| self.affected.contains(id)).collect();
+        let found: HashSet<String> = self.list.iter().map(Finding::key).collect();
+        let is_of_record = |key: &str| key.starts_with("snapshot-missing ") || key.starts_with("chain-gap ");
+        known.accepted.retain(|key, _| !is_of_record(key) || found.contains(key));
     }
 
     /// Records that `snapshot` is completely lost because of `finding`.

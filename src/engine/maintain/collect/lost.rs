@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::base::ids::ObjectHash;
-use crate::maintain::check::chains::gaps;
+use crate::maintain::check::chains::{gaps, lost_since};
 use crate::maintain::collect::error::CollectError;
 use crate::pack::reader::pack_key;
 use crate::repo::chain::Head;
@@ -17,14 +17,14 @@ use crate::repo::visible::Visibility;
 use crate::repo::{chain, damage};
 
 /// Fails if a snapshot is missing without having been forgotten, unless the loss was accepted. Losses show in
-/// the ledger (snapshots from before the last collection), in gaps in a host's chain (later snapshots), and
-/// in this machine's record of its own newest snapshots.
+/// the ledger (snapshots from before the last collection), in protections, in gaps in a host's chain (later
+/// snapshots), and in this machine's record of its own newest snapshots.
 pub fn refuse(
     repository: &Repository,
     listed: &[Listed],
     visibility: &Visibility,
 ) -> Result<(), CollectError> {
-    let mut gone = visibility.ledger.clone();
+    let mut gone = visibility.expected();
     let mut hosts: BTreeMap<&str, Vec<(&Snapshot, ObjectHash)>> = BTreeMap::new();
     for entry in listed {
         gone.remove(&entry.id);
@@ -41,7 +41,15 @@ pub fn refuse(
     let mut lost: Vec<String> = ledger.chain(chains).collect();
     if !lost.is_empty() {
         let known = damage::load(repository);
-        lost.retain(|one| !known.has_accepted(one, &BTreeSet::new()));
+        // An accepted gap does not cover the snapshots before it that have vanished since.
+        let links: Vec<_> = hosts.values().flatten().copied().collect();
+        let has_grown =
+            |key| !lost_since(known.accepted.get(key), &links, visibility.epoch.settled).is_empty();
+        lost = lost
+            .iter()
+            .filter(|key| !known.has_accepted(key, &BTreeSet::new()) || has_grown(*key))
+            .cloned()
+            .collect();
     }
     let history = repository.history_dir();
     let is_listed =

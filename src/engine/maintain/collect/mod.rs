@@ -297,7 +297,7 @@ impl Run<'_> {
         })
     }
 
-    /// Condemns the packs that no snapshot needs, if there is anything to collect.
+    /// Condemns the packs that no snapshot needs, if there is anything to collect or to record.
     fn condemn(&mut self, newest: &Newest, has_begun: &mut bool) -> Result<bool, CollectError> {
         let live = self.live()?;
         let (mut survey, mut marked) = self.mark(&live, &HashSet::new(), &HashSet::new(), None)?;
@@ -334,7 +334,9 @@ impl Run<'_> {
         let all = stored.keys().copied().chain(indexed).chain(thin);
         let unneeded: Vec<[u8; 16]> =
             all.filter(|name| !marked.needed.contains_key(name)).map(|name| name.0).collect();
-        if unneeded.is_empty() && live.hidden == 0 {
+        // Even without garbage, new snapshots have to enter the ledger, or their loss would go unnoticed.
+        let is_recorded = live.snapshots.iter().all(|one| live.visibility.ledger.contains(&one.id));
+        if unneeded.is_empty() && live.hidden == 0 && is_recorded {
             // If time ran out while repacking, the caller has to report that.
             return Ok(self.is_late());
         }

@@ -28,7 +28,9 @@ fn what_only_a_forgotten_snapshot_needs_goes_and_all_else_stays() {
     let old = world.back_up(&repository, &[1, 2]).unwrap();
     let new = world.back_up(&repository, &[2, 3]).unwrap();
     assert_eq!(world.collect(&repository, PATIENT).unwrap().packs_deleted, 0);
-    assert_eq!(world.count("epochs/"), 0, "a repository without garbage is left alone");
+    let recorded = world.count("epochs/");
+    world.collect(&repository, PATIENT).unwrap();
+    assert_eq!(world.count("epochs/"), recorded, "without garbage or new snapshots, nothing is written");
     world.forget(&repository, old.id).unwrap();
     let report = world.collect(&repository, PATIENT).unwrap();
     assert_eq!((report.ending, report.packs_deleted, report.snapshots_deleted), (Ending::Done, 2, 1));
