@@ -16,7 +16,7 @@ pub struct Guide {
 
 macro_rules! guides {
     ($($name:literal),* $(,)?) => {
-        &[$(Guide { name: $name, markdown: include_str!(concat!("guides/", $name, ".md")) }),*]
+        &[$(Guide { name: $name, markdown: include_str!(concat!("../../docs/", $name, ".md")) }),*]
     };
 }
 

@@ -10,9 +10,9 @@ use crate::schema::{Field, Kind};
 
 /// Each page's name, Markdown text and schema.
 const PAGES: [(&str, &str, &[Field]); 3] = [
-    ("lifeboat.toml", include_str!("guides/lifeboat.toml.md"), Settings::KEYS),
-    ("lifeboat-plan-file", include_str!("guides/lifeboat-plan-file.md"), PLAN_FILE),
-    ("lifeboat-runbook-file", include_str!("guides/lifeboat-runbook-file.md"), RUNBOOK),
+    ("lifeboat.toml", include_str!("../../docs/lifeboat.toml.md"), Settings::KEYS),
+    ("lifeboat-plan-file", include_str!("../../docs/lifeboat-plan-file.md"), PLAN_FILE),
+    ("lifeboat-runbook-file", include_str!("../../docs/lifeboat-runbook-file.md"), RUNBOOK),
 ];
 
 /// Names and bodies of the pages.

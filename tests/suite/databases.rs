@@ -403,7 +403,7 @@ fn a_mariadb_user_who_may_not_see_or_load_everything_is_told_how_to() {
     assert_whole();
 
     // The guide's statement is enough for everything, users among it.
-    let guide = include_str!("../../src/cli/guides/databases.md");
+    let guide = include_str!("../../docs/databases.md");
     let grant = guide.lines().find(|line| line.starts_with("    GRANT ")).unwrap();
     ask(&format!("REVOKE ALL PRIVILEGES, GRANT OPTION FROM backup@localhost; {grant}"));
     configure(&world, &keys);

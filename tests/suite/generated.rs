@@ -87,7 +87,7 @@ fn every_json_document_is_in_the_manual_and_none_besides() {
         assert!(found.remove(record), "records in the repository are not printed: {record}");
     }
     let listed: BTreeSet<String> = documents().into_keys().map(str::to_owned).collect();
-    assert_eq!(listed, found, "src/cli/guides/json.md and the sources differ");
+    assert_eq!(listed, found, "docs/json.md and the sources differ");
 }
 
 #[test]

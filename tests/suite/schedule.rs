@@ -450,7 +450,7 @@ new GroovyShell(this.class.classLoader, configuration).evaluate(new File(args[0]
 fn the_pipelines_for_checking_in_parts_match_the_published_schemas() {
     let Some(checker) = tool("LIFEBOAT_TEST_CHECK_JSONSCHEMA", "check-jsonschema") else { return };
     let world = Sandbox::new();
-    let guide = include_str!("../../src/cli/guides/checks.md");
+    let guide = include_str!("../../docs/checks.md");
     for (heading, schema) in
         [("GitHub Actions", "vendor.github-workflows"), ("GitLab CI", "vendor.gitlab-ci")]
     {

@@ -1,6 +1,6 @@
 //! One backup from beginning to commit.
 //!
-//! The steps follow the protocol in src/engine/repo/FORMAT.md: open a session; read the epoch record and the
+//! The steps follow the protocol in docs/FORMAT.md: open a session; read the epoch record and the
 //! index; write packs, segments and the snapshot; then read the epoch record again. A backup that fails
 //! before the last step leaves the repository as it was, except for extra chunks that the next backup will
 //! reuse.

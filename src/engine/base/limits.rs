@@ -1,7 +1,7 @@
 //! Every limit of format version 1; each is checked before memory is allocated.
 //!
 //! Limits come in pairs: what a writer aims for, and what a reader accepts. A reader's limit is part of the
-//! format (src/engine/repo/FORMAT.md); a writer's target may change with any release.
+//! format (docs/FORMAT.md); a writer's target may change with any release.
 
 /// Target size of a block's plaintext: one zstd frame, one decryption. See benches/README.md for the figures.
 pub const BLOCK_TARGET_BYTES: usize = 1 << 20;
