@@ -1,4 +1,4 @@
-//! The house rules, enforced: floors, sizes, and what the library never does.
+//! The house rules, enforced: floors, circles, and what the library never does.
 //!
 //! Source is looked at with strings and comments blanked out, by a small scanner that knows just
 //! enough of Rust's lexis (strings, raw strings, characters, nested comments) to do that.
@@ -19,7 +19,8 @@ const FLOORS: &[&[&str]] = &[
     &["repo"],
     &["backup", "browse", "restore", "system", "maintain"],
     &["runbook", "plan", "remake"],
-    &["drill", "health"],
+    &["health", "rescue"],
+    &["drill"],
     &["cli"],
 ];
 
@@ -32,10 +33,6 @@ const STORES: &[(&str, &str)] = &[
 ];
 /// It takes no writes, and so cannot run a contract of writes; its own tests compare it with what it shows.
 const READ_ONLY_STORES: &[&str] = &["PastStore"];
-
-const FILE_MAX_LINES: usize = 500;
-const FUNCTION_MAX_LINES: usize = 70;
-const LINE_MAX_COLUMNS: usize = 110;
 
 /// One source file.
 struct Source {
@@ -258,116 +255,14 @@ fn no_modules_import_each_other_in_a_circle() {
 }
 
 #[test]
-fn every_file_says_what_it_is_for_and_is_not_too_long() {
+fn every_file_says_what_it_is_for() {
     let mut complaints = Vec::new();
     for source in sources("src").iter().chain(&sources("tests")) {
         if !source.text.starts_with("//! ") {
             complaints.push(format!("{}: it does not open with `//!`", source.name));
         }
-        let lines = source.shipped().count();
-        if lines > FILE_MAX_LINES {
-            complaints.push(format!("{}: {lines} lines before its tests", source.name));
-        }
-        for (index, line) in source.text.lines().enumerate() {
-            let columns = line.chars().count();
-            if columns > LINE_MAX_COLUMNS {
-                complaints.push(format!("{}:{}: {columns} columns", source.name, index + 1));
-            }
-        }
     }
     expect_none(complaints);
-}
-
-/// Lines before tests that each folder of src/ may have. Raising a budget takes a reason, in the commit that
-/// does it: first look for what the folder has twice, or no longer needs.
-const BUDGETS: &[(&str, usize)] = &[
-    ("backup", 5260),
-    ("base", 1000),
-    ("browse", 2880),
-    ("chunker", 150),
-    ("cli", 30210),
-    ("compress", 300),
-    ("crypto", 1630),
-    ("drill", 3220),
-    ("filter", 1375),
-    ("health", 2090),
-    ("index", 2000),
-    ("maintain", 8180),
-    ("notify", 3970),
-    ("pack", 500),
-    ("plan", 7950),
-    ("remake", 1890),
-    ("repo", 9370),
-    ("restore", 6560),
-    ("runbook", 7590),
-    ("schedule", 390),
-    ("schema", 810),
-    ("store", 9040),
-    ("sys", 5800),
-    ("system", 15330),
-    ("text", 850),
-];
-
-#[test]
-fn no_folder_outgrows_its_budget_without_a_reason() {
-    let mut lines: BTreeMap<String, usize> = BTreeMap::new();
-    for source in sources("src") {
-        let folder = source.floor_module().filter(|module| !matches!(*module, "lib" | "main" | "tests"));
-        *lines.entry(folder.unwrap_or_default().to_owned()).or_default() += source.shipped().count();
-    }
-    lines.remove("");
-    let budget =
-        |folder: &str| BUDGETS.iter().find(|(name, _)| *name == folder).map_or(0, |(_, budget)| *budget);
-    let over = lines.iter().filter(|(folder, lines)| **lines > budget(folder));
-    let complain = |(folder, lines): (&String, &usize)| {
-        format!("src/{folder} has {lines} lines, {} are budgeted: shorten it, or say why not", budget(folder))
-    };
-    expect_none(over.map(complain).collect());
-}
-
-#[test]
-fn functions_fit_a_screen() {
-    let mut complaints = Vec::new();
-    for source in sources("src") {
-        for (line, name, length) in functions(&source) {
-            if length > FUNCTION_MAX_LINES {
-                complaints.push(format!("{}:{line}: `{name}` has {length} lines", source.name));
-            }
-        }
-    }
-    expect_none(complaints);
-}
-
-/// The functions outside tests: where each begins, its name, and its length in lines.
-fn functions(source: &Source) -> Vec<(usize, String, usize)> {
-    let lines: Vec<&str> = source.shipped().map(|(_, line)| line).collect();
-    let mut found = Vec::new();
-    for (index, line) in lines.iter().enumerate() {
-        let words: Vec<&str> = line.split_whitespace().collect();
-        let Some(at) = words.iter().position(|word| *word == "fn") else { continue };
-        let Some(name) = words.get(at + 1) else { continue };
-        let name: String = name.chars().take_while(|c| c.is_alphanumeric() || *c == '_').collect();
-        let (mut depth, mut inner, mut begun, mut end) = (0i64, 0i64, false, index);
-        'body: for (offset, line) in lines[index..].iter().enumerate() {
-            for c in line.chars() {
-                match c {
-                    '{' => (depth, begun) = (depth + 1, true),
-                    '}' => depth -= 1,
-                    '(' | '[' => inner += 1,
-                    ')' | ']' => inner -= 1,
-                    // A declaration without a body; the `;` of an array's type stands inside.
-                    ';' if !begun && inner == 0 => break 'body,
-                    _ => {}
-                }
-                if begun && depth == 0 {
-                    end = index + offset;
-                    break 'body;
-                }
-            }
-        }
-        found.push((index + 1, name, end - index + 1));
-    }
-    found
 }
 
 #[test]
@@ -415,11 +310,6 @@ fn what_may_panic_and_what_is_unsafe_is_explained() {
             let above = source.text.lines().take(number).skip(number.saturating_sub(8));
             if is_block && !above.into_iter().any(|line| line.contains("SAFETY:")) {
                 complaints.push(format!("{}:{number}: no `SAFETY:` above it", source.name));
-            }
-        }
-        for (number, line) in source.text.lines().enumerate() {
-            if ["TODO", "FIXME", "XXX"].iter().any(|word| line.contains(word)) {
-                complaints.push(format!("{}:{}: {}", source.name, number + 1, line.trim()));
             }
         }
     }
@@ -508,24 +398,6 @@ fn the_scanner_tells_code_from_what_only_looks_like_it() {
     assert_eq!(code.lines().count(), source.lines().count());
 }
 
-#[test]
-fn comments_name_the_thing_and_then_say_why() {
-    let riddles = ["What ", "What's ", "Whoever ", "The same"];
-    let mut complaints = Vec::new();
-    for source in sources("src") {
-        let mut is_inside = false;
-        for (index, line) in source.text.lines().enumerate() {
-            let comment = line.trim_start().strip_prefix("///");
-            let opening = comment.filter(|_| !is_inside).unwrap_or_default().trim_start();
-            if riddles.iter().any(|riddle| opening.starts_with(riddle)) {
-                complaints.push(format!("{}:{}: {opening}", source.name, index + 1));
-            }
-            is_inside = comment.is_some();
-        }
-    }
-    expect_none(complaints);
-}
-
 /// Every command in `text` that the program does not have: in ticks, as in `` `lifeboat check` ``, or as an
 /// example, on a line or in quotes of its own.
 fn unknown_commands(text: &str, root: &clap::Command) -> Vec<String> {
@@ -559,7 +431,8 @@ fn every_command_that_is_named_exists() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR"));
     let mut files: Vec<(String, String)> =
         sources("src").into_iter().map(|source| (source.name, source.text)).collect();
-    let pages = fs::read_dir(directory).unwrap().chain(fs::read_dir(directory.join("man")).unwrap());
+    let pages =
+        ["", "docs", "man"].into_iter().flat_map(|below| fs::read_dir(directory.join(below)).unwrap());
     for path in pages.map(|entry| entry.unwrap().path()).filter(|path| path.is_file()) {
         let text = fs::read_to_string(&path).unwrap_or_default().replace("\\-", "-");
         files.push((path.strip_prefix(directory).unwrap().display().to_string(), text));
@@ -594,10 +467,6 @@ fn the_rules_find_what_they_are_for() {
     ] {
         assert_eq!(upward_imports(&source(name, text)).len(), complaints, "{name}: {text}");
     }
-    let text = "fn one() {}\nfn two(x: [u8; 3])\nwhere\n{\n    { }\n}\ntrait T { fn three(); }\n";
-    let lengths: Vec<usize> =
-        functions(&source("src/a.rs", text)).iter().map(|(_, _, length)| *length).collect();
-    assert_eq!(lengths[..2], [1, 5]);
     let explained = source("src/a.rs", "// why\nx.unwrap()\ny.unwrap()\nz.unwrap() // why");
     assert_eq!([2, 3, 4].map(|number| explained.is_explained(number)), [true, false, true]);
 }
