@@ -14,3 +14,7 @@ pub use lifeboat_engine::{
     backup, base, browse, chunker, compress, crypto, filter, index, maintain, pack, remake, repo, restore,
     store, sys, text,
 };
+
+#[cfg(test)]
+#[path = "../tests/support/skip.rs"]
+mod skip;

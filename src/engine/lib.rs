@@ -20,4 +20,7 @@ pub mod sys;
 pub mod text;
 
 #[cfg(test)]
+#[path = "../../tests/support/skip.rs"]
+mod skip;
+#[cfg(test)]
 mod tests;

@@ -200,9 +200,7 @@ fn every_command_works_where_neither_cache_nor_state_can_be_used() {
     });
     is_mounted &= with_mount(&place, "size=64k", || look("nearly full"));
     if !is_mounted {
-        let why = "a tmpfs cannot be mounted";
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        println!("skipped: {why}");
+        crate::skip::skip("a tmpfs cannot be mounted");
     }
 }
 

@@ -185,9 +185,7 @@ impl Btrfs {
         let (disk, at) = (image.to_str().unwrap(), point.to_str().unwrap());
         let is_there = run("mkfs.btrfs", &["-q", disk]) && run("mount", &["-o", "loop", disk, at]);
         if !is_there {
-            let why = "no btrfs can be made and mounted on a loop device";
-            assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-            println!("skipped: {why}");
+            crate::skip::skip("no btrfs can be made and mounted on a loop device");
         }
         is_there.then_some(Self(point))
     }

@@ -105,8 +105,7 @@ fn can_install(world: &World) -> bool {
 
 /// Says why not; must not be where everything is required.
 fn skip(why: &str) -> Option<Systems> {
-    assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-    println!("skipped: {why}");
+    crate::skip::skip(why);
     None
 }
 

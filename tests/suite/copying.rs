@@ -240,9 +240,7 @@ fn a_copy_onto_a_full_disk_fails_and_goes_on_once_there_is_space() {
         other.assert_sound();
     });
     if !is_mounted {
-        let why = "a tmpfs cannot be mounted";
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        println!("skipped: {why}");
+        crate::skip::skip("a tmpfs cannot be mounted");
     }
 }
 
@@ -395,8 +393,7 @@ fn a_copy_keeps_protection_and_sends_again_what_was_lost_there() {
 #[test]
 fn wrong_clocks_mislead_neither_copies_nor_rewritten_snapshots_nor_a_protection() {
     if Command::new("faketime").arg("--version").output().is_err() {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "faketime is missing");
-        return println!("skipped: faketime is missing");
+        return crate::skip::skip("faketime is missing");
     }
     let world = World::new();
     let run_at = |offset: &str, words: &[&str]| {

@@ -371,9 +371,7 @@ fn what_root_writes_into_a_users_repository_is_the_users() {
     let world = World::new();
     make_sample(&world.path("source"));
     if !lifeboat::sys::process::is_root() {
-        let why = "only root can do that";
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        println!("skipped: {why}");
+        crate::skip::skip("only root can do that");
         return;
     }
     let root = world.path("repo");
@@ -440,9 +438,7 @@ fn a_full_disk_is_told_and_loses_nothing() {
         Command::new("mount").args(["-t", "tmpfs", "-o", options, "none"]).arg(&disk).status()
     };
     if !mount("size=12m").is_ok_and(|status| status.success()) {
-        let why = "a tmpfs cannot be mounted";
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        println!("skipped: {why}");
+        crate::skip::skip("a tmpfs cannot be mounted");
         return;
     }
     let repo = disk.join("repo").to_str().unwrap().to_owned();
@@ -619,8 +615,7 @@ fn backups_on_a_full_disk_leave_room_to_prune_after_a_forget() {
         .unwrap()
         .success()
     {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "a tmpfs cannot be mounted");
-        return println!("skipped: a tmpfs cannot be mounted");
+        return crate::skip::skip("a tmpfs cannot be mounted");
     }
     Command::new("cp").arg("-aT").args([&disk, &repo]).status().unwrap();
     fs::create_dir(world.path("source")).unwrap();

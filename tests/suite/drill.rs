@@ -313,8 +313,7 @@ fn the_evidence_is_verified_by_public_tools_and_no_altered_file_is() {
         assert!(verified.status.success(), "{}", String::from_utf8_lossy(&verified.stderr));
         assert!(!python(&forged).status.success());
     } else {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "python3-cryptography is missing");
-        eprintln!("skipped: python3-cryptography is missing");
+        crate::skip::skip("python3-cryptography is missing");
     }
 }
 

@@ -80,9 +80,7 @@ fn attributes_and_acls_come_back() {
     let set = |program: &str, words: &[&str]| Command::new(program).args(words).arg(&file).status();
     let done = [set("setfattr", &["-n", "user.note", "-v", "kept"]), set("setfacl", &["-m", "u:12345:r"])];
     if done.iter().any(|status| !status.as_ref().is_ok_and(|status| status.success())) {
-        let why = "setfattr or setfacl is missing, or the file system has no attributes";
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        println!("skipped: {why}");
+        crate::skip::skip("setfattr or setfacl is missing, or the file system has no attributes");
         return;
     }
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));

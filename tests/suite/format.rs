@@ -17,9 +17,7 @@ fn has_tools() -> bool {
     let there = |name: &str| Command::new(name).arg("--version").output().is_ok();
     let missing: Vec<&str> = ["python3", "age", "zstd"].into_iter().filter(|name| !there(name)).collect();
     if !missing.is_empty() {
-        let why = format!("{missing:?} are missing");
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        println!("skipped: {why}");
+        crate::skip::skip(format!("{missing:?} are missing"));
     }
     missing.is_empty()
 }
@@ -132,7 +130,7 @@ fn the_golden_repository_of_format_version_1_is_still_read() {
 }
 
 /// Makes fixtures/golden-v1 anew, with the same trees in the format as it is now:
-/// `LIFEBOAT_REGENERATE=golden cargo test --release --test suite golden`, as root. Only before a release.
+/// `LIFEBOAT_REGENERATE=golden cargo test --test suite golden`, as root. Only before a release.
 #[test]
 fn the_golden_repository_is_made_anew_where_that_is_asked_for() {
     if std::env::var("LIFEBOAT_REGENERATE").as_deref() != Ok("golden") {

@@ -1,6 +1,6 @@
 //! man/ and completions/ are what the definitions say, byte for byte and set for set.
 //!
-//! `LIFEBOAT_REGENERATE=1 cargo test --release --test suite generated` writes them anew.
+//! `LIFEBOAT_REGENERATE=1 cargo test --test suite generated` writes them anew.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -41,7 +41,7 @@ fn compare(directory: &str, wanted: BTreeMap<String, Vec<u8>>) {
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .collect();
-    let hint = "run LIFEBOAT_REGENERATE=1 cargo test --release --test suite generated";
+    let hint = "run LIFEBOAT_REGENERATE=1 cargo test --test suite generated";
     assert_eq!(there, wanted.keys().cloned().collect(), "{hint}");
     for (name, bytes) in &wanted {
         assert!(fs::read(directory.join(name)).unwrap() == *bytes, "{name} is out of date: {hint}");

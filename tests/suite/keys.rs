@@ -111,9 +111,7 @@ fn ssh_keys_and_plugins_open_slots() {
         let file = world.path(kind);
         let made = Command::new("ssh-keygen").args(["-q", "-N", "", "-t", kind, "-f"]).arg(&file).status();
         if !made.is_ok_and(|status| status.success()) {
-            let why = "ssh-keygen is missing";
-            assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-            println!("skipped: {why}");
+            crate::skip::skip("ssh-keygen is missing");
             continue;
         }
         let public = world.path(format!("{kind}.pub"));
@@ -124,9 +122,7 @@ fn ssh_keys_and_plugins_open_slots() {
     let support = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/support");
     let made = Command::new(support.join("age-plugin-lbtest")).arg("--generate").output();
     let Some(made) = made.ok().filter(|made| made.status.success()) else {
-        let why = "the test plugin needs python3";
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        return;
+        return crate::skip::skip("the test plugin needs python3");
     };
     let text = String::from_utf8(made.stdout).unwrap();
     let find = |start: &str| {

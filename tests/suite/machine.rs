@@ -52,8 +52,7 @@ fn prove(how: &str) {
         return;
     }
     if let Some(why) = obstacle(how) {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        println!("skipped: {why}");
+        crate::skip::skip(why);
         return;
     }
     let _alone = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);

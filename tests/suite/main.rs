@@ -102,6 +102,8 @@ mod seaweed;
 mod servers;
 mod setup;
 mod signals;
+#[path = "../support/skip.rs"]
+mod skip;
 mod sources;
 mod stock;
 mod system;

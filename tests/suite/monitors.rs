@@ -51,9 +51,7 @@ impl Drop for Server {
 fn has(program: &str) -> bool {
     let is_there = ["/usr/bin", "/usr/sbin"].iter().any(|dir| Path::new(dir).join(program).exists());
     if !is_there {
-        let why = format!("{program} is not installed; the test is skipped");
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        eprintln!("{why}");
+        crate::skip::skip(format!("{program} is not installed"));
     }
     is_there
 }

@@ -103,8 +103,7 @@ memory[:5] = b'later'; memory.close(); file.close()";
     let mut program = Command::new("python3");
     program.args(["-c", script]).current_dir(world.path("")).stdin(Stdio::piped()).stdout(Stdio::piped());
     let Ok(mut program) = program.spawn() else {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "python3 is missing");
-        println!("skipped: python3 is missing");
+        crate::skip::skip("python3 is missing");
         return;
     };
     BufReader::new(program.stdout.as_mut().unwrap()).read_line(&mut String::new()).unwrap();

@@ -56,8 +56,7 @@ impl Machine {
             let has_ended = machine.nspawn.try_wait().unwrap().is_some();
             if has_ended || begun.elapsed() > BOOT_LIMIT {
                 let log = fs::read_to_string(shared.join("boot.log")).unwrap_or_default();
-                assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "no container boots\n{log}");
-                eprintln!("skipped: no container boots here\n{log}");
+                crate::skip::skip(format!("no container boots here\n{log}"));
                 return None;
             }
             thread::sleep(Duration::from_millis(200));

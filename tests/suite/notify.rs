@@ -414,9 +414,7 @@ pub fn tool(variable: &str, name: &str) -> Option<PathBuf> {
     let found =
         named.or_else(|| std::env::split_paths(&path).map(|dir| dir.join(name)).find(|path| path.is_file()));
     if found.is_none() {
-        let why = format!("{name} is missing ({variable} names it)");
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        println!("skipped: {why}");
+        crate::skip::skip(format!("{name} is missing ({variable} names it)"));
     }
     found
 }

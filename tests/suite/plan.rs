@@ -57,8 +57,7 @@ pub fn can_confine() -> bool {
     let tried = Command::new("unshare").args(["--mount", "--net", "--pid", "--fork", "true"]).output();
     let can = is_root() && tried.is_ok_and(|output| output.status.success());
     if !can {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "no namespaces here");
-        eprintln!("skipped: this machine lets nobody make namespaces");
+        crate::skip::skip("this machine lets nobody make namespaces");
     }
     can
 }
@@ -304,8 +303,7 @@ fn crashing(world: &World) -> String {
 fn a_run_killed_at_any_line_of_its_journal_is_gone_on_with() {
     let has_strace = Command::new("strace").arg("--version").output().is_ok();
     if !has_strace || !can_confine() {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "no strace here");
-        eprintln!("skipped: there is no strace to kill at a chosen moment");
+        crate::skip::skip("there is no strace to kill at a chosen moment");
         return;
     }
     let world = backed_up();

@@ -21,8 +21,7 @@ struct Captured {
 /// A world with a snapshot that knows its machine; `None`, said aloud, where this machine cannot do that.
 fn world() -> Option<(World, Captured)> {
     let skip = |why: &str| {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        eprintln!("skipped: {why}");
+        crate::skip::skip(why);
         None
     };
     let loops = Command::new("losetup").arg("--find").output();

@@ -218,8 +218,7 @@ impl Drop for Machine {
 #[test]
 fn what_is_done_is_on_the_disk_before_the_journal_says_so() {
     if let Some(why) = lacking() {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        eprintln!("skipped: {why}");
+        crate::skip::skip(why);
         return;
     }
     let machine = Machine::new();
@@ -237,8 +236,7 @@ fn what_is_done_is_on_the_disk_before_the_journal_says_so() {
 #[test]
 fn a_disk_comes_out_the_same_wherever_the_run_that_made_it_was_killed() {
     if let Some(why) = lacking() {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        eprintln!("skipped: {why}");
+        crate::skip::skip(why);
         return;
     }
     let machine = Machine::new();

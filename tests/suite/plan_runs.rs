@@ -15,8 +15,7 @@ pub fn can_confine() -> bool {
     let tried = Command::new("unshare").args(["--mount", "--net", "--pid", "--fork", "true"]).output();
     let can = tried.is_ok_and(|output| output.status.success());
     if !can {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "no namespaces here");
-        eprintln!("skipped: this machine lets nobody make namespaces");
+        crate::skip::skip("this machine lets nobody make namespaces");
     }
     can
 }
@@ -395,8 +394,7 @@ fn a_secret_is_asked_for_at_the_terminal_and_not_shown_there() {
 pub fn has_script() -> bool {
     let has = Command::new("script").arg("--version").output().is_ok();
     if !has {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "no `script` here");
-        eprintln!("skipped: there is no `script` to make a terminal");
+        crate::skip::skip("there is no `script` to make a terminal");
     }
     has
 }

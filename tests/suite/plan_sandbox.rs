@@ -190,8 +190,7 @@ fn a_sandbox_in_an_image_holds_databases_and_services_too() {
     }
     let loops = Command::new("losetup").arg("--find").output();
     if !loops.is_ok_and(|output| output.status.success()) {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "no loop devices here");
-        eprintln!("skipped: there are no loop devices for us");
+        crate::skip::skip("there are no loop devices for us");
         return;
     }
     let shop = Shop::new();

@@ -17,9 +17,7 @@ use crate::world::{World, noise, wait_for};
 pub fn in_namespace(world: &World, script: &str) -> bool {
     let may = Command::new("unshare").args(["-m", "true"]).output().is_ok_and(|run| run.status.success());
     if !may {
-        let why = "a mount namespace takes root and unshare";
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        println!("skipped: {why}");
+        crate::skip::skip("a mount namespace takes root and unshare");
         return false;
     }
     let program = world.command(&["version"]);

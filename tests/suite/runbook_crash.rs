@@ -65,8 +65,7 @@ fn shim() -> Option<&'static PathBuf> {
         if built.is_ok_and(|status| status.success()) {
             return Some((dir, library));
         }
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "gcc is missing");
-        println!("skipped: gcc is missing");
+        crate::skip::skip("gcc is missing");
         None
     };
     BUILT.get_or_init(build).as_ref().map(|(_, library)| library)
@@ -275,7 +274,7 @@ fn a_run_killed_at_any_write_of_its_journal_does_what_an_uninterrupted_one_does(
     assert_eq!((expected.as_slice(), asked), (&names.map(str::to_owned)[..], 0));
     let messages = |told: &str| told.matches("\"subject\"").count();
     assert_eq!(messages(&told), 3, "{told}");
-    let stride = if std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_some() { 1 } else { 7 };
+    let stride = if crate::skip::is_all_required() { 1 } else { 7 };
     let (next, crashes) = (AtomicUsize::new(1), AtomicUsize::new(0));
     thread::scope(|threads| {
         for _ in 0..4 {

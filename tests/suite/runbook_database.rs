@@ -26,8 +26,7 @@ fn binaries() -> Option<PathBuf> {
     let has_all = |dir: &PathBuf| ["initdb", "postgres"].iter().all(|name| dir.join(name).is_file());
     let found = places.into_iter().find(has_all).filter(|_| Path::new("/usr/bin/psql").exists());
     if found.is_none() {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "PostgreSQL is missing");
-        println!("skipped: PostgreSQL is missing");
+        crate::skip::skip("PostgreSQL is missing");
     }
     found
 }

@@ -262,8 +262,7 @@ fn on_a_terminal(site: &Site, words: &[&str], time: Duration) -> Option<String> 
     command.current_dir(plain.get_current_dir().unwrap()).stdin(std::process::Stdio::piped());
     let out = fs::File::create(site.path("terminal")).unwrap();
     let Ok(mut child) = command.stdout(out.try_clone().unwrap()).stderr(out).spawn() else {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "script is missing");
-        println!("skipped: script is missing");
+        crate::skip::skip("script is missing");
         return None;
     };
     let begun = Instant::now();

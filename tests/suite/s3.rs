@@ -186,8 +186,7 @@ fn a_probe_tells_what_a_store_keeps_and_leaves_nothing_behind() {
 fn tls_is_used_and_a_certificate_nobody_vouches_for_is_refused_at_once() {
     let Some(weed) = weed() else { return };
     let Some((port, certificate)) = &weed.tls else {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "openssl is missing");
-        println!("skipped: openssl is missing");
+        crate::skip::skip("openssl is missing");
         return;
     };
     let bucket = Bucket::new(format!("{}&timeout=20s", weed.url()));

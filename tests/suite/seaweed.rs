@@ -59,9 +59,7 @@ fn find() -> Option<PathBuf> {
 
 fn start() -> Option<Weed> {
     let Some(program) = find() else {
-        let why = "SeaweedFS is missing (conda-forge has it; LIFEBOAT_TEST_WEED names its `weed`)";
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        println!("skipped: {why}");
+        crate::skip::skip("SeaweedFS is missing (conda-forge has it; LIFEBOAT_TEST_WEED names its `weed`)");
         return None;
     };
     // Ports are free when they are chosen, and may be taken when they are used: then again.

@@ -22,8 +22,7 @@ pub fn are_there(programs: &[&str]) -> bool {
     if missing.is_empty() {
         return true;
     }
-    assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{missing:?} must be there");
-    eprintln!("skipped: {missing:?} is not installed");
+    crate::skip::skip(format!("{missing:?} is not installed"));
     false
 }
 

@@ -11,8 +11,7 @@ use crate::world::{World, noise};
 fn among_mounts(world: &World, script: &str) -> Option<Run> {
     let tried = Command::new("unshare").args(["--mount", "true"]).stderr(Stdio::null()).status();
     if !tried.is_ok_and(|status| status.success()) {
-        assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "no namespaces here");
-        println!("skipped: this machine lets nobody make namespaces");
+        crate::skip::skip("this machine lets nobody make namespaces");
         return None;
     }
     let like = world.command(&[]);

@@ -96,8 +96,9 @@ fn the_contract_holds_on_a_gateway() {
         let why = "versitygw is missing (go install; LIFEBOAT_TEST_VERSITYGW names it)";
         // Where there is no Go to build it with, `none` says that it is left out on purpose.
         let is_left_out = std::env::var_os("LIFEBOAT_TEST_VERSITYGW").is_some();
-        assert!(is_left_out || std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "{why}");
-        println!("skipped: {why}");
+        if !(is_left_out && crate::skip::is_all_required()) {
+            crate::skip::skip(why);
+        }
         return;
     };
     let gateway = start(&program);

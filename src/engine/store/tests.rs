@@ -395,9 +395,7 @@ impl Mount {
         if mounted.as_ref().is_ok_and(|output| output.status.success()) {
             return Some(Mount(place));
         }
-        let required = std::env::var("LIFEBOAT_TEST_REQUIRE_ALL").is_ok_and(|value| value == "1");
-        assert!(!required, "mounting a tmpfs is required but failed: {mounted:?}");
-        eprintln!("skipped: mounting a tmpfs is not permitted here");
+        crate::skip::skip(format!("a tmpfs cannot be mounted: {mounted:?}"));
         None
     }
 

@@ -489,11 +489,7 @@ mod tests {
         let device =
             can(&["mkfs.ext4", "-q", &path]).and_then(|_| can(&["losetup", "--find", "--show", &path]));
         let Some(device) = device.filter(|device| can(&["mount", device, other]).is_some()) else {
-            assert!(
-                std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(),
-                "a loop device must be mountable"
-            );
-            return println!("skipped: no loop device can be mounted here");
+            return crate::skip::skip("no loop device can be mounted here");
         };
         let place = Place::Image { path: path.clone() };
         let disk = crate::system::action::TargetDisk { name: "disk0".into(), place, size_bytes: 8 << 20 };

@@ -291,8 +291,7 @@ mod tests {
             command.args(["--user", "--map-root-user", "--mount", "sh", "-c", script]).output().unwrap()
         };
         if !unshare("true").status.success() {
-            assert!(std::env::var_os("LIFEBOAT_TEST_REQUIRE_ALL").is_none(), "user namespaces must be had");
-            return println!("skipped: there are no user namespaces for us");
+            return crate::skip::skip("there are no user namespaces for us");
         }
         let ended = unshare(&script);
         assert!(ended.status.success(), "{}", String::from_utf8_lossy(&ended.stderr));
