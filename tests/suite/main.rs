@@ -48,6 +48,8 @@
 //! - `nights`: a machine's life under systemd, from `setup` over bad nights to its loss and rescue
 //! - `schedule`: what runs by itself, by systemd, cron and CI systems
 //! - `demo`: the demo brings everything back
+//! - `properties`: what is written or printed is read back as the same
+//! - `hostile_input`: parsers keep their promises, whatever a thief or a foreign server sends
 
 mod attachments;
 mod backup;
@@ -70,6 +72,7 @@ mod fidelity;
 mod format;
 mod generated;
 mod habits;
+mod hostile_input;
 mod in_use;
 mod jobs;
 mod keys;
@@ -88,6 +91,7 @@ mod plan_runs;
 mod plan_sandbox;
 mod policies;
 mod program;
+mod properties;
 mod replicas;
 mod rescue;
 mod restoring;

@@ -17,7 +17,7 @@ pub mod command;
 pub mod manifest;
 pub mod mysql;
 pub mod postgres;
-mod rdb;
+pub mod rdb;
 pub mod redis;
 pub mod restore;
 pub mod spec;

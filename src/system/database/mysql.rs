@@ -12,7 +12,7 @@
 
 mod rights;
 mod schema;
-mod split;
+pub mod split;
 mod users;
 
 use std::collections::BTreeMap;
