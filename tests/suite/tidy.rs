@@ -11,6 +11,8 @@ use clap::CommandFactory as _;
 
 /// The floors, from the lowest; modules of one line are floor-mates and do not import each other.
 const FLOORS: &[&[&str]] = &[
+    // For tests alone.
+    &["skip"],
     &["base"],
     &["sys"],
     &["chunker", "compress", "crypto", "filter", "store", "text"],
