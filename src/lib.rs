@@ -5,6 +5,7 @@ pub mod drill;
 pub mod health;
 pub mod notify;
 pub mod plan;
+pub mod rescue;
 pub mod runbook;
 pub mod schedule;
 pub mod schema;

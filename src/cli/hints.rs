@@ -28,6 +28,7 @@ use crate::repo::revoke::RevokeError;
 use crate::repo::session::SessionError;
 use crate::repo::slots::SlotError;
 use crate::repo::snapshot::SnapshotError;
+use crate::rescue::error::RescueError;
 use crate::restore::error::RestoreError;
 use crate::restore::source::SourceError;
 use crate::runbook::error::RunbookError;
@@ -187,6 +188,7 @@ impl From<&PlanError> for Failure {
 impl From<&DrillError> for Failure {
     fn from(error: &DrillError) -> Self {
         match error {
+            DrillError::Rescue(error) => error.into(),
             DrillError::Plan(error) => error.into(),
             DrillError::Browse(error) => error.into(),
             DrillError::Room { .. } => Failure::of(error.kind(), error)
@@ -196,6 +198,17 @@ impl From<&DrillError> for Failure {
     }
 }
 by_value!(DrillError);
+
+impl From<&RescueError> for Failure {
+    fn from(error: &RescueError) -> Self {
+        match error {
+            RescueError::Plan(error) => error.into(),
+            RescueError::Browse(error) => error.into(),
+            error => Failure::of(error.kind(), error),
+        }
+    }
+}
+by_value!(RescueError);
 
 impl From<&RunbookError> for Failure {
     fn from(error: &RunbookError) -> Self {

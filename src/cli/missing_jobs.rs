@@ -7,12 +7,12 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::published::CONFIGURATION;
 use crate::cli::settings::check::check;
-use crate::drill::prepare::FILES;
-use crate::drill::record::{Rehearsal, Verdict};
 use crate::repo::choose::SnapshotList;
 use crate::repo::layout::host_for_key;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
+use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::whole::FILES;
 use crate::runbook::library;
 use crate::text::escape;
 

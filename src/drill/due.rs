@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use crate::base::time::Timestamp;
-use crate::drill::record::{Drill, Rehearsal, Verdict};
+use crate::drill::record::Drill;
+use crate::rescue::record::{Rehearsal, Verdict};
 use crate::text::format;
 
 /// How long a drill is valid by default: a quarter of a year.

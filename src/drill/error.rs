@@ -4,6 +4,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::browse::error::BrowseError;
 use crate::plan::error::PlanError;
 use crate::plan::forecast::Space;
+use crate::rescue::error::RescueError;
 use crate::store::error::StoreError;
 use crate::sys::error::SysError;
 use crate::sys::lock::LockError;
@@ -13,6 +14,8 @@ pub enum DrillError {
     /// Another drill on this machine uses the sandbox's directory.
     #[error("another drill is running on this machine")]
     Busy(#[source] LockError),
+    #[error(transparent)]
+    Rescue(#[from] RescueError),
     #[error(transparent)]
     Sys(#[from] SysError),
     #[error(transparent)]
@@ -36,6 +39,7 @@ impl DrillError {
     pub fn kind(&self) -> ErrorKind {
         match self {
             DrillError::Busy(error) => error.kind(),
+            DrillError::Rescue(error) => error.kind(),
             DrillError::Sys(error) => error.kind(),
             DrillError::Plan(error) => error.kind(),
             DrillError::Browse(error) => error.kind(),

@@ -13,13 +13,14 @@ use serde_json::json;
 use crate::crypto::digest::sha256;
 use crate::crypto::sign::PublicKey;
 use crate::drill::error::DrillError;
-use crate::drill::record::{Drill, Verdict};
+use crate::drill::record::Drill;
 use crate::repo::certificate::{Certificate, SignedCertificate};
 use crate::repo::config::{Fingerprint, PublicHalves};
 use crate::repo::evidence::{Audience, EVIDENCE_PREFIX, EvidenceError, New, key, put};
 use crate::repo::layout::host_for_key;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::snapshot_key;
+use crate::rescue::record::Verdict;
 use crate::store::key::Key;
 
 const PAYLOAD_TYPE: &str = "application/vnd.in-toto+json";

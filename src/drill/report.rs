@@ -5,7 +5,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
 use crate::base::time::Timestamp;
-use crate::drill::record::{Drill, MATCHES, Rehearsal, Verdict};
+use crate::drill::record::Drill;
+use crate::rescue::record::{MATCHES, Rehearsal, Verdict};
 use crate::text::format::{self, count, counted};
 use crate::text::html::escape;
 use crate::text::report::{Body, Report};

@@ -5,12 +5,14 @@ use std::path::Path;
 use std::time::Instant;
 
 use crate::browse::reading::Reading;
-use crate::drill::compare::{Part, compare};
 use crate::drill::error::DrillError;
-use crate::drill::prepare::{Context, note_gaps, of_nothing};
-use crate::drill::record::{Rehearsal, Verdict};
-use crate::drill::rehearse::{NEVER_COMPARED, age, note};
+use crate::drill::prepare::note_gaps;
 use crate::repo::snapshot::Snapshot;
+use crate::rescue::compare::{Part, compare};
+use crate::rescue::context::Context;
+use crate::rescue::judge::{NEVER_COMPARED, age, note};
+use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::whole::of_nothing;
 use crate::restore::options::{OwnerMode, OwnerPolicy};
 use crate::restore::owners::Resolver;
 use crate::sys::command::{Input, Invocation};

@@ -22,7 +22,7 @@ use crate::cli::notifying::{self, Activity};
 use crate::cli::opening;
 use crate::cli::published::mark_recovered;
 use crate::drill::record::Drill;
-use crate::drill::rescues::unfinished;
+use crate::rescue::state::unfinished;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
 use crate::text::{escape, format};

@@ -11,12 +11,13 @@ use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::values::parse_snapshot;
 use crate::cli::{opening, replicas};
 use crate::drill::due::last;
-use crate::drill::prepare::{name_of, plan_text};
-use crate::drill::record::{Drill, Rehearsal, Verdict};
+use crate::drill::record::Drill;
 use crate::drill::saved;
 use crate::repo::choose::name::SnapshotName;
 use crate::repo::choose::{host_of, series};
 use crate::repo::snapshot::Snapshot;
+use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::whole::{name_of, plan_text};
 use crate::text::table::{Shrink, Table};
 use crate::text::{escape, format};
 

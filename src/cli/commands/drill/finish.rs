@@ -7,12 +7,13 @@ use crate::cli::commands::drill::show::system;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::notifying::{self, Activity};
-use crate::drill::record::{Drill, Finding, Rehearsal, SCHEMA, Verdict};
+use crate::drill::record::{Drill, SCHEMA};
 use crate::drill::report::{report, summary};
 use crate::drill::{evidence, saved};
 use crate::notify::alarm::advice;
 use crate::notify::event::Outcome as EventOutcome;
 use crate::repo::open::Repository;
+use crate::rescue::record::{Finding, Rehearsal, Verdict};
 use crate::sys::process;
 use crate::text::escape;
 

@@ -20,8 +20,8 @@ use crate::cli::notifying::{self, Activity};
 use crate::cli::{opening, published};
 use crate::crypto::derive::random_bytes;
 use crate::drill::error::DrillError;
-use crate::drill::prepare::{self, Prepared, is_selected, name_of, of_plan, of_snapshot};
-use crate::drill::record::{Drill, Rehearsal};
+use crate::drill::prepare::{Prepared, of_plan, of_snapshot};
+use crate::drill::record::Drill;
 use crate::drill::rehearse::execute;
 use crate::drill::scratch::Scratch;
 use crate::drill::tool_less::{self, Tools};
@@ -30,6 +30,9 @@ use crate::repo::choose::{SnapshotList, series};
 use crate::repo::open::{LocalPaths, Repository};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
+use crate::rescue;
+use crate::rescue::record::Rehearsal;
+use crate::rescue::whole::{is_selected, name_of};
 use crate::restore::options::Sample;
 use crate::store::directory_of;
 use crate::sys::clock::SystemClock;
@@ -236,7 +239,7 @@ fn rehearse(
     let (progress, host) = (context.output.progress(), notifying::host(context));
     let seed = u64::from_le_bytes(random_bytes());
     let sample = args.sample.map(|percent| Sample { per_million: (percent * 1e4) as u32, seed });
-    let rehearsing = prepare::Context {
+    let rehearsing = rescue::context::Context {
         indexed: &indexed,
         scratch,
         holds: &holds(Some(choice), context)?,
@@ -273,7 +276,7 @@ fn rehearse(
 }
 
 fn with_plans(
-    rehearsing: &prepare::Context<'_>,
+    rehearsing: &rescue::context::Context<'_>,
     context: &Context,
     subjects: &[Subject],
 ) -> Result<(Vec<Rehearsal>, bool), Failure> {
@@ -295,7 +298,7 @@ fn with_plans(
 }
 
 fn without_tool(
-    rehearsing: &prepare::Context<'_>,
+    rehearsing: &rescue::context::Context<'_>,
     context: &Context,
     choice: &RepositoryChoice,
     subjects: &[Subject],

@@ -5,14 +5,14 @@ use crate::browse::choosing::leave_unreadable;
 use crate::cli::commands::rescue::ask::Asked;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::drill::prepare::{FILES, is_selected, of_nothing};
-use crate::drill::record::{Rehearsal, Verdict};
-use crate::drill::rescue::Host;
 use crate::plan::files::reading;
 use crate::repo::choose::describe;
 use crate::repo::layout::host_for_key;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
+use crate::rescue::host::Host;
+use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::whole::{FILES, is_selected, of_nothing};
 use crate::sys::clock::SystemClock;
 
 /// A snapshot that cannot be restored, with the reason.

@@ -23,11 +23,7 @@ use crate::cli::notifying;
 use crate::cli::settings::database::DatabaseSettings;
 use crate::crypto::derive::random_bytes;
 use crate::drill::error::DrillError;
-use crate::drill::prepare::{self, database_of, is_selected};
-use crate::drill::record::{Drill, Rehearsal};
-use crate::drill::rescue::jobs::{Job, jobs, keep_apart};
-use crate::drill::rescue::{self, Host, used};
-use crate::drill::rescues::{Loading, Rescue};
+use crate::drill::record::Drill;
 use crate::plan::apply::commands::PLAN_VARIABLE;
 use crate::plan::apply::cut_off;
 use crate::plan::artefact::{Plan, Work};
@@ -36,6 +32,12 @@ use crate::plan::saved;
 use crate::repo::choose::host_of;
 use crate::repo::layout::host_for_key;
 use crate::repo::read::IndexedRepository;
+use crate::rescue::host::{self, Host};
+use crate::rescue::jobs::{Job, jobs, keep_apart};
+use crate::rescue::record::Rehearsal;
+use crate::rescue::state::{Loading, Rescue};
+use crate::rescue::whole::{database_of, is_selected};
+use crate::rescue::{self, used};
 use crate::sys::clock::SystemClock;
 use crate::sys::file::create_private_dir;
 use crate::sys::lock::{Lock, LockError};
@@ -49,12 +51,12 @@ const ENDS_WITHIN: Duration = Duration::from_secs(10);
 fn within<T>(
     context: &Context,
     indexed: &IndexedRepository,
-    act: impl FnOnce(&prepare::Context<'_>) -> Result<T, Failure>,
+    act: impl FnOnce(&rescue::context::Context<'_>) -> Result<T, Failure>,
 ) -> Result<T, Failure> {
     let (state_dir, host) = (context.state_dir()?, notifying::host(context));
     let people = People::new(context.output, Vec::new());
     let progress = context.output.progress();
-    let done = act(&prepare::Context {
+    let done = act(&rescue::context::Context {
         indexed,
         scratch: &state_dir,
         holds: &holds(Some(&context.repository(None)?), context)?,
@@ -150,7 +152,7 @@ pub fn prepare(
             if rescue::file::has_system(&root) {
                 jobs.iter_mut().for_each(Job::spare_system);
             }
-            match rescue::prepare(preparing, rescue, &name, &jobs, &root) {
+            match host::prepare(preparing, rescue, &name, &jobs, &root) {
                 // Damage to one host does not stop the others from being restored.
                 Err(error) if error.kind() == ErrorKind::Damage => {
                     Ok(Host::lost(&name, &jobs, &chain(&error)))
@@ -234,7 +236,7 @@ pub fn execute(
                 rescue.loading.extend(loading);
                 rescue.save(&state_dir)
             };
-            Ok(rescue::execute(carrying, host, confirmed, &mut begins)?)
+            Ok(host::execute(carrying, host, confirmed, &mut begins)?)
         });
         if matches!(&carried, Ok(false)) || matches!(&carried, Err(one) if one.kind() == ErrorKind::Waiting) {
             used::write(&marks, &state_dir)?;

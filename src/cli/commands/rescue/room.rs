@@ -10,11 +10,11 @@ use std::path::Path;
 use crate::cli::commands::rescue::show::space;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::drill::prepare::database_of;
-use crate::drill::rescues::{Loading, loaded};
 use crate::plan::artefact::Plan;
 use crate::plan::build::look::{LOADED_TIMES, existing};
 use crate::repo::choose::SnapshotList;
+use crate::rescue::state::{Loading, loaded};
+use crate::rescue::whole::database_of;
 use crate::sys::space::free;
 use crate::text::{escape, format};
 

@@ -1,32 +1,8 @@
-//! A rescue: the recovery that drills rehearse, done for real. Every job of a lost host is restored and
-//! compared, then its databases are loaded.
-//!
-//! Each host has one plan, which is shown like any other. Jobs are restored one after the other, the oldest
-//! data first: if two of them have the same file, the newer version remains. Each job is compared right after
-//! it was restored, before anything else can change its files.
-//!
-//! A rescue that continues after an interruption relies on nothing that it did before. It builds new plans
-//! for the target as it is now, restores whatever is missing or differs, and compares everything. `rescues`
-//! only remembers which snapshots are used, and which databases did not exist before.
-
-pub mod file;
-pub mod jobs;
-mod kept;
-mod older;
-mod servers;
-mod unchanged;
-pub mod used;
+//! Plans the rescue of one host, with all its jobs, and runs that plan.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use crate::drill::error::DrillError;
-use crate::drill::prepare::{Context, DATABASE, FILES, components, database_of};
-use crate::drill::record::{Rehearsal, Verdict};
-use crate::drill::rehearse::{NEVER_COMPARED, age, applied, examine, judge};
-use crate::drill::rescue::jobs::Job;
-use crate::drill::rescue::used::NOT_RESTORED;
-use crate::drill::rescues::{Loading, Rescue};
 use crate::plan::apply::Options;
 use crate::plan::apply::record::RunRecord;
 use crate::plan::artefact::{Plan, Step, Work};
@@ -38,6 +14,15 @@ use crate::plan::forecast::Lost;
 use crate::plan::init::databases::torn;
 use crate::repo::attachment::KIND_SYSTEM;
 use crate::repo::snapshot::Snapshot;
+use crate::rescue::context::Context;
+use crate::rescue::error::RescueError;
+use crate::rescue::jobs::Job;
+use crate::rescue::judge::{NEVER_COMPARED, age, applied, examine, judge};
+use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::state::{Loading, Rescue};
+use crate::rescue::used::NOT_RESTORED;
+use crate::rescue::whole::{DATABASE, FILES, components, database_of};
+use crate::rescue::{file, kept, older, servers, unchanged, used};
 use crate::restore::options::literal_pattern;
 use crate::restore::owners::has_accounts;
 use crate::restore::repository::{RepositorySource, origin_of};
@@ -74,7 +59,7 @@ pub fn prepare(
     name: &str,
     jobs: &[Job<'_>],
     root: &Path,
-) -> Result<Host, DrillError> {
+) -> Result<Host, RescueError> {
     let begun: Vec<Rehearsal> = jobs.iter().map(|job| begun(job, root, context)).collect::<Result<_, _>>()?;
     let parts: Vec<(bool, &Snapshot)> = jobs
         .iter()
@@ -143,7 +128,7 @@ impl HostInput<'_> {
         older: &[Snapshot],
         lost: &[Lost],
         found: &mut [Rehearsal],
-    ) -> Result<Option<Plan>, DrillError> {
+    ) -> Result<Option<Plan>, RescueError> {
         let mut parts = self.parts.clone();
         parts.extend(older.iter().map(|part| (false, part)));
         parts.sort_by_key(|(_, part)| part.time);
@@ -171,7 +156,7 @@ impl HostInput<'_> {
     }
 }
 
-fn begun(job: &Job<'_>, root: &Path, context: &Context<'_>) -> Result<Rehearsal, DrillError> {
+fn begun(job: &Job<'_>, root: &Path, context: &Context<'_>) -> Result<Rehearsal, RescueError> {
     let mut rehearsal = job.begun();
     rehearsal.target = root.display().to_string();
     rehearsal.rpo_seconds = age(&rehearsal, context.clock.now());
@@ -203,7 +188,7 @@ fn spared(
     parts: &[(String, &Snapshot)],
     root: &Path,
     jobs: &mut [Rehearsal],
-) -> Result<Vec<String>, DrillError> {
+) -> Result<Vec<String>, RescueError> {
     let mut spared = file::below(root, context.holds.iter().map(AsRef::as_ref));
     if !file::has_system(root) {
         return Ok(spared);
@@ -236,7 +221,7 @@ fn built(
     source: &str,
     mut file: PlanFile,
     jobs: &mut [Rehearsal],
-) -> Result<Option<Plan>, DrillError> {
+) -> Result<Option<Plan>, RescueError> {
     while file.component.values().any(|component| component.kind != "command") {
         match context.plan(&file, source) {
             Ok(mut plan) => {
@@ -268,8 +253,8 @@ pub fn execute(
     context: &Context<'_>,
     host: &mut Host,
     confirmed: &[String],
-    begins: &mut dyn FnMut(BTreeSet<Loading>) -> Result<(), DrillError>,
-) -> Result<bool, DrillError> {
+    begins: &mut dyn FnMut(BTreeSet<Loading>) -> Result<(), RescueError>,
+) -> Result<bool, RescueError> {
     let Some(plan) = &host.plan else { return Ok(true) };
     let mut options = Options { confirmed: confirmed.to_vec(), ..Options::default() };
     let (steps, mut record) = (&plan.content.steps, None);
@@ -319,7 +304,7 @@ fn apply_despite_failures(
     plan: &Plan,
     options: &mut Options,
     jobs: &mut [Rehearsal],
-) -> Result<RunRecord, DrillError> {
+) -> Result<RunRecord, RescueError> {
     loop {
         let record = applied(context, plan, options)?;
         let mut goes_on = false;

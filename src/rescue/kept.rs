@@ -6,11 +6,11 @@ use std::path::Path;
 
 use crate::browse::error::BrowseError;
 use crate::browse::reading::Reading;
-use crate::drill::rescue::file::kept_here;
-use crate::drill::rescue::servers::inside;
 use crate::filter::Patterns;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
+use crate::rescue::file::kept_here;
+use crate::rescue::servers::inside;
 
 /// Directories whose contents are made by the kernel, at boot, or by Lifeboat.
 const NO_DATA: [&str; 5] = ["/.lifeboat", "/dev", "/proc", "/run", "/sys"];

@@ -18,11 +18,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
-use crate::drill::error::DrillError;
-use crate::drill::prepare::{FILES, database_of};
-use crate::drill::record::{Finding, Rehearsal};
-use crate::drill::rescues::Loading;
 use crate::plan::artefact::{Plan, Step, Work};
+use crate::rescue::error::RescueError;
+use crate::rescue::record::{Finding, Rehearsal};
+use crate::rescue::state::Loading;
+use crate::rescue::whole::{FILES, database_of};
 use crate::restore::in_use::is_database;
 use crate::sys::file::{atomic_write, read_bounded};
 
@@ -196,7 +196,7 @@ fn is_redis(file: &Path) -> bool {
 
 /// Records that a rescue is about to write the files of `jobs`. Returns the previous marks, which [`write`]
 /// can put back if nothing gets written.
-pub fn begin(jobs: &[Rehearsal], state_dir: &Path) -> Result<Vec<Mark>, DrillError> {
+pub fn begin(jobs: &[Rehearsal], state_dir: &Path) -> Result<Vec<Mark>, RescueError> {
     let before = read(state_dir);
     let mut marks = before.clone();
     for job in jobs {
@@ -210,7 +210,7 @@ pub fn begin(jobs: &[Rehearsal], state_dir: &Path) -> Result<Vec<Mark>, DrillErr
 }
 
 /// Notes that a rescue of `jobs` has ended at the time `now`.
-pub fn end(jobs: &[Rehearsal], now: Timestamp, state_dir: &Path) -> Result<(), DrillError> {
+pub fn end(jobs: &[Rehearsal], now: Timestamp, state_dir: &Path) -> Result<(), RescueError> {
     let mut marks = read(state_dir);
     for job in jobs {
         marks.retain(|mark| !mark.is_of(job));
@@ -230,7 +230,7 @@ fn read(state_dir: &Path) -> Vec<Mark> {
     text.ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
 }
 
-pub fn write(marks: &[Mark], state_dir: &Path) -> Result<(), DrillError> {
-    let text = serde_json::to_vec(marks).map_err(DrillError::Encode)?;
+pub fn write(marks: &[Mark], state_dir: &Path) -> Result<(), RescueError> {
+    let text = serde_json::to_vec(marks).map_err(RescueError::Encode)?;
     Ok(atomic_write(&state_dir.join(RESTORED), &text)?)
 }

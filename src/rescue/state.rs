@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
-use crate::drill::error::DrillError;
+use crate::rescue::error::RescueError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
 
 /// Maximum size of a rescue's state file.
@@ -41,26 +41,26 @@ impl Rescue {
         directory(state_dir).join(format!("{}.json", self.id))
     }
 
-    pub fn save(&self, state_dir: &Path) -> Result<(), DrillError> {
+    pub fn save(&self, state_dir: &Path) -> Result<(), RescueError> {
         create_private_dir(&directory(state_dir))?;
-        let text = serde_json::to_vec(self).map_err(DrillError::Encode)?;
+        let text = serde_json::to_vec(self).map_err(RescueError::Encode)?;
         Ok(atomic_write(&self.file(state_dir), &text)?)
     }
 
     /// Permanently records that `dumps` are fully loaded. Their databases may be in use from now on, so no
     /// rescue may write to them again.
-    pub fn has_loaded(&mut self, dumps: &BTreeSet<Loading>, state_dir: &Path) -> Result<(), DrillError> {
+    pub fn has_loaded(&mut self, dumps: &BTreeSet<Loading>, state_dir: &Path) -> Result<(), RescueError> {
         let mut all = loaded(state_dir);
         if !dumps.is_subset(&all) {
             all.extend(dumps.iter().cloned());
-            let text = serde_json::to_vec(&all).map_err(DrillError::Encode)?;
+            let text = serde_json::to_vec(&all).map_err(RescueError::Encode)?;
             atomic_write(&state_dir.join(LOADED), &text)?;
         }
         self.loading.retain(|dump| !dumps.contains(dump));
         self.save(state_dir)
     }
 
-    pub fn remove(&self, state_dir: &Path) -> Result<(), DrillError> {
+    pub fn remove(&self, state_dir: &Path) -> Result<(), RescueError> {
         Ok(remove_if_present(&self.file(state_dir))?)
     }
 }

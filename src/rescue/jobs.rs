@@ -8,15 +8,15 @@ use std::slice;
 
 use crate::base::time::Timestamp;
 use crate::browse::reading::Reading;
-use crate::drill::prepare::{FILES, components, name_of, note_incomplete, of_nothing};
-use crate::drill::record::{Rehearsal, Tested, Verdict};
-use crate::drill::rescue::file::kept_here;
-use crate::drill::rescue::servers::inside;
 use crate::filter::Patterns;
 use crate::plan::forecast::Lost;
 use crate::repo::attachment::{Attachment, KIND_DATABASE, KIND_SYSTEM};
 use crate::repo::choose::{SnapshotList, series};
 use crate::repo::snapshot::Snapshot;
+use crate::rescue::file::kept_here;
+use crate::rescue::record::{Rehearsal, Tested, Verdict};
+use crate::rescue::servers::inside;
+use crate::rescue::whole::{FILES, components, name_of, note_incomplete, of_nothing};
 use crate::text::format;
 
 /// Advice appended to the finding when two dumps clash on the same server.

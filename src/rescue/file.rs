@@ -2,9 +2,6 @@
 
 use std::path::Path;
 
-use crate::drill::error::DrillError;
-use crate::drill::prepare::{DATABASE, FILES, components};
-use crate::drill::rescues::Rescue;
 use crate::filter::Patterns;
 use crate::plan::build::databases::RESUME;
 use crate::plan::file::check::check;
@@ -13,6 +10,9 @@ use crate::plan::forecast::Lost;
 use crate::plan::init::CONVERGE_KEEPS;
 use crate::repo::attachment::{Attachment, KIND_SYSTEM};
 use crate::repo::snapshot::Snapshot;
+use crate::rescue::error::RescueError;
+use crate::rescue::state::Rescue;
+use crate::rescue::whole::{DATABASE, FILES, components};
 use crate::restore::options::literal_pattern;
 
 /// The components that restore the machine's packages, accounts and units.
@@ -51,7 +51,7 @@ fn machine<'a>(context: &Context<'a>) -> Option<&'a Snapshot> {
 }
 
 /// Returns the text, and the parsed file with further settings that a plan file cannot contain.
-pub fn write(context: &Context<'_>) -> Result<(String, PlanFile), DrillError> {
+pub fn write(context: &Context<'_>) -> Result<(String, PlanFile), RescueError> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
     let name: String = context.host.chars().map(|c| if is_plain(c) { c } else { '_' }).collect();
     let machine = machine(context);
@@ -70,7 +70,7 @@ pub fn write(context: &Context<'_>) -> Result<(String, PlanFile), DrillError> {
     }
     let mut file = check(&text).map_err(|mistakes| {
         let first = mistakes.first().map(|mistake| mistake.message.clone()).unwrap_or_default();
-        DrillError::Unfit(format!("no plan can be made for {}: {first}", context.host))
+        RescueError::Unfit(format!("no plan can be made for {}: {first}", context.host))
     })?;
     // A failure is reported, and does not stop the rest.
     file.on_failure = Some(OnFailure::Continue);

@@ -9,8 +9,8 @@ use std::path::Path;
 use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::Reading;
-use crate::drill::rescue::used::{file_of, paths};
 use crate::repo::snapshot::Snapshot;
+use crate::rescue::used::{file_of, paths};
 
 /// The snapshots that a rescue restores below `root`.
 pub struct Context<'a> {

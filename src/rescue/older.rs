@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use crate::drill::error::DrillError;
-use crate::drill::prepare::Context;
-use crate::drill::record::{Rehearsal, Tested, Verdict};
-use crate::drill::rescue::jobs::Job;
 use crate::plan::error::PlanError;
 use crate::plan::forecast::Lost;
 use crate::repo::snapshot::Snapshot;
+use crate::rescue::context::Context;
+use crate::rescue::error::RescueError;
+use crate::rescue::jobs::Job;
+use crate::rescue::record::{Rehearsal, Tested, Verdict};
 use crate::restore::items::Action;
 use crate::restore::options::{RestoreOptions, Selection, literal_pattern};
 use crate::restore::plan::plan;
@@ -29,7 +29,7 @@ pub fn parts(
     jobs: &[Job<'_>],
     lost: &[Lost],
     results: &mut [Rehearsal],
-) -> Result<Vec<Snapshot>, DrillError> {
+) -> Result<Vec<Snapshot>, RescueError> {
     let mut parts = Vec::new();
     for (job, result) in jobs.iter().zip(results) {
         let is_its = |(id, _): &&Lost| job.parts.iter().any(|part| part.id == *id);
@@ -70,7 +70,7 @@ fn whole(
     context: &Context<'_>,
     snapshot: &Snapshot,
     wanted: &BTreeSet<String>,
-) -> Result<BTreeSet<String>, DrillError> {
+) -> Result<BTreeSet<String>, RescueError> {
     let include = wanted.iter().map(|path| literal_pattern(path)).collect();
     let options = RestoreOptions {
         selection: Selection { include, ..Selection::default() },

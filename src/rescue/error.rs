@@ -1,0 +1,32 @@
+//! Errors that end a recovery. Its findings are not errors.
+
+use crate::base::error_kind::ErrorKind;
+use crate::browse::error::BrowseError;
+use crate::plan::error::PlanError;
+use crate::sys::error::SysError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum RescueError {
+    #[error(transparent)]
+    Sys(#[from] SysError),
+    #[error(transparent)]
+    Plan(#[from] PlanError),
+    #[error(transparent)]
+    Browse(#[from] BrowseError),
+    #[error("cannot encode the state of the rescue")]
+    Encode(#[source] serde_json::Error),
+    #[error("{0}")]
+    Unfit(String),
+}
+
+impl RescueError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            RescueError::Sys(error) => error.kind(),
+            RescueError::Plan(error) => error.kind(),
+            RescueError::Browse(error) => error.kind(),
+            RescueError::Encode(_) => ErrorKind::Failed,
+            RescueError::Unfit(_) => ErrorKind::Usage,
+        }
+    }
+}
