@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::monitor::Interrupt;
+use crate::repo::remedy::Remedy;
 use crate::text::escape;
 
 pub type CommandResult = Result<Outcome, Failure>;
@@ -73,6 +74,7 @@ pub struct Failure {
     kind: ErrorKind,
     message: String,
     hint: Option<String>,
+    remedy: Option<Box<Remedy>>,
     /// True if standard output was a closed pipe; such a failure is not reported.
     pub is_broken_pipe: bool,
 }
@@ -80,7 +82,7 @@ pub struct Failure {
 impl Failure {
     /// A failure that the command line itself detected.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), hint: None, is_broken_pipe: false }
+        Self { kind, message: message.into(), hint: None, remedy: None, is_broken_pipe: false }
     }
 
     /// A mistake in the command line or the configuration.
@@ -106,6 +108,19 @@ impl Failure {
     pub fn hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
         self
+    }
+
+    /// Sets what leads out of the failure, which is also its hint.
+    pub fn remedied_by(self, remedy: Remedy) -> Self {
+        if remedy == Remedy::None {
+            return self;
+        }
+        let hinted = self.hint(remedy.advice(None));
+        Self { remedy: Some(Box::new(remedy)), ..hinted }
+    }
+
+    pub fn remedy(&self) -> Option<&Remedy> {
+        self.remedy.as_deref()
     }
 
     /// Appends a hint below any existing hint.
@@ -155,6 +170,7 @@ impl Failure {
             kind: self.kind.as_str(),
             message: &self.message,
             hint: self.hint.as_deref(),
+            remedy: self.remedy(),
         };
         // These types can always be serialised.
         serde_json::to_string(&document).unwrap_or_default()

@@ -24,6 +24,7 @@ use crate::repo::keyring::KeyError;
 use crate::repo::open::OpenError;
 use crate::repo::pin::PinError;
 use crate::repo::read::ReadError;
+use crate::repo::remedy::Remedy;
 use crate::repo::revoke::RevokeError;
 use crate::repo::session::SessionError;
 use crate::repo::slots::SlotError;
@@ -70,7 +71,7 @@ macro_rules! by_value {
 }
 
 without_hint! {
-    CertificateError, CheckError, CollectError, ConfigError, CryptoError, DecisionError, EpochError,
+    CertificateError, CheckError, ConfigError, CryptoError, DecisionError, EpochError,
     EvidenceError, FilterError, HttpError, JournalError, KeyError, LockError, ModelError, NotifyError,
     PinError, ReadError, RebuildError, RevokeError, SessionError, SlotError, SnapshotError, StoreError,
     SysError, lock::LockError,
@@ -78,7 +79,19 @@ without_hint! {
 
 by_value! {
     OpenError, PlanError, RemakeError, RunbookError, BrowseError, BackupError, RestoreError, SourceError,
-    SettingsError,
+    SettingsError, CollectError,
+}
+
+impl From<&CollectError> for Failure {
+    fn from(error: &CollectError) -> Self {
+        let failure = Failure::of(error.kind(), error).remedied_by(error.remedy());
+        match error {
+            CollectError::Damaged { .. } if error.remedy() == Remedy::Repair => {
+                failure.also_hint("if the data is gone for good, that step is `lifeboat repair --snapshots`")
+            }
+            _ => failure,
+        }
+    }
 }
 
 impl From<&OpenError> for Failure {
@@ -94,6 +107,10 @@ impl From<&OpenError> for Failure {
             OpenError::Slot(SlotError::NoIdentity { .. }) => {
                 failure.hint("name a key with --identity, --passphrase-file or LIFEBOAT_PASSPHRASE")
             }
+            OpenError::Slot(SlotError::NothingOpens { .. }) => failure.hint(
+                "if this key has opened it before, its slot was removed or lost: with a restorer's key, \
+                 `lifeboat check` reports a lost slot, and `lifeboat key add` makes a new one",
+            ),
             _ => failure,
         }
     }

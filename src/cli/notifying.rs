@@ -24,6 +24,7 @@ use crate::notify::event::Outcome;
 use crate::notify::model::Rule;
 use crate::notify::notifier::Raised;
 use crate::repo::layout::host_for_key;
+use crate::repo::remedy::Step;
 use crate::sys::clock::SystemClock;
 use crate::sys::{process, terminal};
 use crate::text::format;
@@ -120,9 +121,17 @@ pub fn ended(context: &Context, activity: &Activity, result: &CommandResult) {
         Err(failure) => (outcome_of(failure.kind()), failure.message().to_owned()),
     };
     let exit_status = result.as_ref().map_or_else(Failure::exit_status, |ending| ending.exit_status());
-    note(context, activity, outcome, exit_status, &text);
-    match (activity.kind, outcome) {
-        ("backup", Outcome::Failed) => unprotected(context, activity, &text),
+    let remedy = result.as_ref().err().and_then(Failure::remedy).cloned().map(Step::from);
+    let figures =
+        Figures { remedy: remedy.clone().or(activity.figures.remedy.clone()), ..activity.figures.clone() };
+    note(context, &Activity { figures, ..activity.clone() }, outcome, exit_status, &text);
+    match (activity.kind, outcome, remedy) {
+        ("backup", Outcome::Failed, _) => unprotected(context, activity, &text),
+        (.., Some(remedy)) => {
+            let repo =
+                if activity.job.is_some() { activity.repository.as_ref() } else { Some(&activity.name) };
+            tell(context, activity, outcome, &advice(&text, &remedy.line(repo.map(String::as_str))));
+        }
         _ => tell(context, activity, outcome, &text),
     }
 }

@@ -23,6 +23,7 @@ use crate::maintain::collect::lost;
 use crate::repo::chain;
 use crate::repo::clock;
 use crate::repo::config::{Config, ConfigError};
+use crate::repo::copies;
 use crate::repo::open::{LocalPaths, OpenError, Repository, check_fingerprint};
 use crate::repo::pin::Known;
 use crate::repo::revoke;
@@ -380,16 +381,21 @@ fn without_config(
         _ => Failure::from(error),
     };
     let lost = matches!(error.kind(), ErrorKind::NoRepository | ErrorKind::Damage);
-    if !lost || choice.identity_files.is_empty() {
+    let is_foreign = matches!(error, ConfigError::Foreign { .. } | ConfigError::Occupied { .. });
+    if !lost || is_foreign || choice.identity_files.is_empty() {
         return Err(failure);
     }
     let credentials = Credentials::of_files(choice)?;
     let Some(export) = credentials.exports.first() else { return Err(failure) };
-    let listed = client.list("snapshots/")?;
-    if listed.is_empty() {
-        return Err(failure);
-    }
     let (config, keyring) = export.rebuild_config(SystemClock.now())?;
+    if !copies::is_of(&client, &keyring)? {
+        let text = format!("the exported key belongs to another repository than {}", client.location());
+        return Err(if error.kind() == ErrorKind::Damage {
+            Failure::new(ErrorKind::Key, text)
+        } else {
+            failure
+        });
+    }
     let opened = Repository::from_parts(client, config, keyring, choice.fingerprint.as_deref(), paths)?;
     context.output.note(&format!(
         "lifeboat: warning: {}; using the settings in the exported key instead",

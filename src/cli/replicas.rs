@@ -17,6 +17,7 @@ use crate::base::monitor::{Interrupt, Silent};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{Failure, Outcome};
 use crate::maintain::collect::error::CollectError;
+use crate::repo::config::site::{Site, recognise};
 use crate::repo::config::{Config, ConfigError};
 use crate::repo::epoch;
 use crate::repo::layout::CONFIG_KEY;
@@ -55,7 +56,20 @@ pub fn meet(client: &Client, welcome: &[String]) {
     let Ok(key) = Key::new(CONFIG_KEY) else { return };
     let identity = |body: &Bytes| Some(Config::decode(body, CONFIG_KEY).ok()?.public.id.to_string());
     let token = Token { key, max_bytes: limits::CONFIG_MAX_BYTES, identity };
-    client.with_replicas(|set| set.meet(&token, welcome));
+    let (unproven, usual) = client.with_replicas(|set| set.meet(&token, welcome)).unwrap_or_default();
+    for member in unproven {
+        let Some(store) = member.store() else { continue };
+        member.exclude(match recognise(client, &*store) {
+            Ok(Site::Foreign(program)) => format!("it holds a repository of {program}"),
+            Ok(Site::Occupied) => "its file `config` is not lifeboat's".into(),
+            Ok(Site::Repository(id)) if usual.as_ref().is_some_and(|usual| *usual != id.to_string()) => {
+                format!("it holds another repository, {id}")
+            }
+            // A bucket that does not exist is made when it is filled.
+            Ok(_) | Err(StoreError::NoStore { .. }) => continue,
+            Err(error) => Failure::from(&error).message().to_owned(),
+        });
+    }
 }
 
 /// Opens all replicas without checking their contents; `create` selects which ones to create.

@@ -80,7 +80,15 @@ impl Health {
                 format!("lifeboat drill --repo {name}")
             }
             "drill" => format!("lifeboat drill {name}"),
-            "check" | "prune" => format!("lifeboat {} --repo {name}", record.kind),
+            "check" | "prune" => {
+                // A later check, such as the one that ends a repair, knows better what is left to do.
+                let check = self.repository(&record.name).and_then(|one| one.last_check.as_ref());
+                let newest = check.filter(|check| check.ended > last.ended).unwrap_or(last);
+                match &newest.figures.remedy {
+                    Some(remedy) => remedy.line(Some(&record.name)),
+                    None => format!("lifeboat {} --repo {name}", record.kind),
+                }
+            }
             "lock-audit" | "lock-extend" => format!("lifeboat lock extend --repo {name}"),
             // Other failures are not reported, as a later run of a different kind may have fixed them.
             _ => return None,

@@ -14,6 +14,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
 use crate::notify::channel::percent;
 use crate::notify::event::Outcome;
+use crate::repo::remedy::Step;
 use crate::store::replicas::status::ReplicaState;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
@@ -65,6 +66,9 @@ pub struct Figures {
     pub replicas: Option<Vec<Replica>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub damaged_objects: Option<u64>,
+    /// What leads out of the damage that the run found.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remedy: Option<Step>,
     /// The subset of packs that a check read, as `(part, parts)`; `(1, 1)` means all packs.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub read_part: Option<(u32, u32)>,

@@ -280,11 +280,13 @@ fn what_was_deleted_on_purpose_does_not_come_back_from_its_spare_copy() {
     let slot = slot.unwrap().to_str().unwrap().split(".age").next().unwrap().to_owned() + ".age";
     fs::remove_file(&slot).unwrap();
     assert!(!opens(), "a removed key");
-    let check = ok(&["check"]);
-    assert!(check.stdout.contains("this key slot was deleted"), "{check:?}");
-    ok(&["repair"]);
-    assert!(!Path::new(&slot).exists() && !Path::new(&(slot + ".spare")).exists());
+    let check = world.run(&["check"]);
+    assert!(check.status == Some(4) && check.stdout.contains("this key slot was deleted"), "{check:?}");
+    assert_eq!(world.run(&["repair"]).status, Some(4), "only a person knows whether it was lost");
+    assert!(!Path::new(&slot).exists() && Path::new(&format!("{slot}.spare")).exists());
     assert!(lists.iter().all(|(path, _)| !path.exists()));
+    ok(&["check", "--accept", &slot[slot.rfind("keys/").unwrap()..]]);
+    ok(&["repair"]);
     assert!(!opens() && !ok(&["check"]).stdout.contains("warning"));
 }
 

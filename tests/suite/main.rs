@@ -13,6 +13,8 @@
 //! - `databases_whole`: nothing of a database server is left out without a word
 //! - `cache`: whatever becomes of local files costs time at most
 //! - `damage`: no damage goes unnoticed, and nothing wrong is ever restored
+//! - `remedies`: whatever is damaged, the remedies that are named lead out of it
+//! - `foreign`: what belongs to another program or repository is named, and left as it is
 //! - `choosing`: a name means one snapshot to every command, and damage beside it stops nobody
 //! - `consistency`: files that hold still while they are read, and are let go whatever happens
 //! - `crash`: what is killed at any moment loses nothing that was acknowledged
@@ -69,6 +71,7 @@ mod databases_whole;
 mod demo;
 mod drill;
 mod fidelity;
+mod foreign;
 mod format;
 mod generated;
 mod habits;
@@ -92,6 +95,7 @@ mod plan_sandbox;
 mod policies;
 mod program;
 mod properties;
+mod remedies;
 mod replicas;
 mod rescue;
 mod restoring;

@@ -1,6 +1,6 @@
 //! `lifeboat check`: looks for damage in the repository.
 
-mod show;
+pub(super) mod show;
 
 use std::time::{Duration, Instant};
 
@@ -23,6 +23,7 @@ use crate::maintain::check::{self, CheckOptions, ReadData, check};
 use crate::repo::chain;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
+use crate::repo::remedy::{Remedy, Step};
 use crate::store::replicas::compare::Comparison;
 use crate::store::replicas::compare::Depth;
 use crate::store::replicas::status::ReplicaState;
@@ -35,18 +36,18 @@ use crate::text::escape;
 /// Checks that every snapshot is complete: signatures and chains, trees, the index, and that each pack
 /// exists and has the right size. Contents are only read on request.
 ///
-/// Exit status 4 if there is damage, with a list of damaged objects and affected files. Damaged packs are
-/// recorded in the repository, and the next backup stores their contents again if it still has them. Once no
-/// snapshot lacks anything, or somebody has accepted the damage, the exit status is 0. It is 5 if packs were
-/// not read within --max-age, 6 if a replica could not be read, and 12 if the key cannot read snapshots, so
-/// that none was checked.
+/// Exit status 4 if there is damage, with a list of damaged objects and affected files, and the command to
+/// type next. Damaged packs are recorded in the repository, and the next backup stores their contents again
+/// if it still has them. Once no snapshot lacks anything, or somebody has accepted the damage, the exit
+/// status is 0. It is 5 if packs were not read within --max-age, 6 if a replica could not be read, and 12 if
+/// the key cannot read snapshots, so that none was checked.
 ///
 /// The repository also records which packs were completely read, and when, for checks on every machine.
 ///
 /// If somebody deletes snapshots in the store, the ones after them and the records of `prune` tell. That a
 /// host's newest ones are gone, nobody but that host can see, until the next `prune` has recorded them: run
 /// `check` there as well.
-#[derive(Clone, Debug, clap::Args)]
+#[derive(Clone, Debug, Default, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat check --repo /backup/repo": "Does everything exist that snapshots refer to?",
     "lifeboat check --read-data-subset 3/30":
@@ -124,6 +125,7 @@ const NONE: &str = "none";
 struct Document<'a> {
     #[serde(flatten)]
     report: &'a CheckReport,
+    remedy: Remedy,
     #[serde(skip_serializing_if = "Option::is_none")]
     replicas: Option<&'a Comparison>,
 }
@@ -132,6 +134,38 @@ struct Document<'a> {
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let mut activity = Activity::of_repository("check", &context.repository(None)?);
     let looked = look(args, context, &mut activity);
+    announce(args, context, &activity, looked)
+}
+
+/// Checks the repository for `repair`: all but the packs, and after a repair those known to be damaged.
+pub fn survey(context: &Context, repository: &Repository, is_plan: bool) -> Result<CheckReport, Failure> {
+    let read_data = if is_plan { ReadData::None } else { ReadData::Damaged };
+    let options = CheckOptions { read_data, reads_evidence: true, is_dry_run: is_plan, ..Default::default() };
+    let indexed = repository.clone().load_index()?;
+    let mut report = examine(context, &indexed, &options)?;
+    if is_plan {
+        report.mark_accepted();
+    } else {
+        remember(&Args::default(), context, &indexed, &mut report)?;
+    }
+    Ok(report)
+}
+
+/// Records the check that ends a repair like any other, so that `status` and open alarms follow it.
+pub fn record(context: &Context, report: &CheckReport, remedy: &Remedy) -> CommandResult {
+    let mut activity = Activity::of_repository("check", &context.repository(None)?);
+    describe(&mut activity, report, ReadData::None, remedy);
+    let outcome = report.failure().map_or(Outcome::Done, Outcome::Told);
+    announce(&Args::default(), context, &activity, Ok((outcome, report.is_of_contents())))
+}
+
+/// Records the result, and raises or resolves alarms.
+fn announce(
+    args: &Args,
+    context: &Context,
+    activity: &Activity,
+    looked: Result<(Outcome, bool), Failure>,
+) -> CommandResult {
     // Damage found by reading packs is tracked as a separate problem: later checks keep reporting it, and it
     // is resolved only once they stop. Other problems, such as a network failure, are resolved by the next
     // successful check.
@@ -139,13 +173,13 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let is_of_contents = matches!(&looked, Ok((Outcome::Told(ErrorKind::Damage), true)));
     let result = looked.map(|(outcome, _)| outcome);
     if is_of_contents {
-        notifying::resolve(context, &activity, None);
+        notifying::resolve(context, activity, None);
         notifying::ended(context, &of_contents, &result);
     } else {
         if matches!(result, Ok(Outcome::Done)) && args.shard.is_none() {
             notifying::resolve(context, &of_contents, None);
         }
-        notifying::ended(context, &activity, &result);
+        notifying::ended(context, activity, &result);
     }
     result
 }
@@ -163,35 +197,29 @@ impl Args {
             (None, None) => ReadData::None,
         };
         let until = self.max_time.map(|time| Instant::now() + time);
-        CheckOptions { read_data, max_age: self.max_age, until, is_shard: self.shard.is_some() }
+        CheckOptions {
+            read_data,
+            max_age: self.max_age,
+            until,
+            is_shard: self.shard.is_some(),
+            ..Default::default()
+        }
     }
 }
 
 /// Runs the check. Returns the outcome and whether all damage was found by reading packs.
 fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outcome, bool), Failure> {
     let options = args.options();
-    let interrupt = context.interrupt()?;
     let repository = opening::repository(context, None, Role::Restorer)?;
     if options.read_data != ReadData::None {
         let keyring = repository.keyring();
         keyring.need(Role::Restorer, "reading packs")?;
     }
     let indexed = repository.load_index()?;
-    let progress = context.output.progress();
-    let checking = check::Context {
-        repository: &indexed,
-        monitor: &progress,
-        interrupt,
-        threads: process::cpus(),
-        now: SystemClock.now(),
-        is_past: context.global.as_of.is_some(),
-    };
-    let mut report = check(&checking, &options)?;
-    progress.finish();
+    let mut report = examine(context, &indexed, &options)?;
     let is_accepted = remember(args, context, &indexed, &mut report)?;
     remember_readings(args, context, indexed.repository(), &mut report);
-    activity.figures = measured(&report, options.read_data);
-    activity.found = show::alarm(&report, &activity.name);
+    describe(activity, &report, options.read_data, &report.remedy());
     let client = indexed.repository().client();
     let comparison = if args.replicas {
         Some(status::compare(context, client, Depth::deep_if(args.read_data))?)
@@ -207,7 +235,11 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
         report.unchecked.extend(away.iter().map(|one| format!("replica {}: {}", one.name, why(one))));
     }
     if context.output.json {
-        context.output.document(&Document { report: &report, replicas: comparison.as_ref() })?;
+        context.output.document(&Document {
+            report: &report,
+            remedy: report.remedy(),
+            replicas: comparison.as_ref(),
+        })?;
     } else {
         let away: Vec<&str> = away.iter().map(|one| one.name.as_str()).collect();
         show::print_result(context, &report, &away)?;
@@ -222,12 +254,37 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     Ok((report.failure().map_or(compared, Outcome::Told), report.is_of_contents()))
 }
 
+fn examine(
+    context: &Context,
+    indexed: &IndexedRepository,
+    options: &CheckOptions,
+) -> Result<CheckReport, Failure> {
+    let progress = context.output.progress();
+    let checking = check::Context {
+        repository: indexed,
+        monitor: &progress,
+        interrupt: context.interrupt()?,
+        threads: process::cpus(),
+        now: SystemClock.now(),
+        is_past: context.global.as_of.is_some(),
+    };
+    let report = check(&checking, options)?;
+    progress.finish();
+    Ok(report)
+}
+
+fn describe(activity: &mut Activity, report: &CheckReport, read_data: ReadData, remedy: &Remedy) {
+    let step = (*remedy != Remedy::None).then(|| Step::from(remedy.clone()));
+    activity.figures = Figures { remedy: step, ..measured(report, read_data) };
+    activity.found = show::alarm(report, remedy, &activity.name);
+}
+
 /// The metrics to record for a check. Packs count as read only if nothing was left unchecked.
 fn measured(report: &CheckReport, read_data: ReadData) -> Figures {
     let read_part = match read_data {
         ReadData::All => Some((1, 1)),
         ReadData::Subset { n, m } => Some((n, m)),
-        ReadData::Percent { .. } | ReadData::None => None,
+        ReadData::Percent { .. } | ReadData::Damaged | ReadData::None => None,
     };
     Figures {
         damaged_objects: Some(report.damage_count),

@@ -1,5 +1,6 @@
 //! `lifeboat init`: creates a repository and its first key slots.
 
+use std::ffi::OsString;
 use std::io;
 use std::thread;
 use std::time::Duration;
@@ -21,7 +22,7 @@ use crate::repo::pin::Known;
 use crate::store::check_url;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
+use crate::store::key::{Key, is_litter_file};
 use crate::store::s3::S3Store;
 use crate::store::s3::options::S3Options;
 use crate::sys::clock::SystemClock;
@@ -86,12 +87,20 @@ fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Resul
         }
     };
     let names: Vec<_> = entries.flatten().map(|entry| entry.file_name()).collect();
-    if names.iter().any(|name| name == "config") && names.iter().any(|name| name == "keys") {
-        return Err(ConfigError::Exists { location: shown }.into());
-    }
-    match names.iter().find(|name| *name != "keys" && *name != "tmp") {
+    refuse_used(&choice.open(url, false).and_then(Client::new)?)?;
+    let is_litter = |name: &OsString| name.to_str().is_some_and(is_litter_file);
+    match names.iter().find(|name| *name != "keys" && *name != "tmp" && !is_litter(name)) {
         None => Ok(()),
         Some(name) => Err(not_empty(&shown, &escape::path(name), url)),
+    }
+}
+
+/// Refuses a place with a repository. Anything else that is in the way is left to the caller to name.
+fn refuse_used(client: &Client) -> Result<(), Failure> {
+    match init::refuse_used(client) {
+        Ok(()) | Err(ConfigError::Occupied { .. } | ConfigError::Missing { .. }) => Ok(()),
+        Err(error @ ConfigError::Foreign { .. }) => Err(Failure::of(ErrorKind::Usage, &error)),
+        Err(error) => Err(error.into()),
     }
 }
 
@@ -105,7 +114,7 @@ fn check_bucket(url: &str, choice: &RepositoryChoice, context: &Context) -> Resu
     let options = S3Options::parse(url.trim_start_matches("s3://")).map_err(Failure::usage)?;
     let client = choice.open(url, false).and_then(Client::new)?.with_interrupt(context.interrupt_flag());
     match client.list(KEYS) {
-        Ok(_) => {}
+        Ok(_) => refuse_used(&client)?,
         Err(StoreError::NoStore { .. }) => return Ok(()),
         // The remaining replicas may be enough.
         Err(StoreError::Io { .. }) if !choice.replicas.is_empty() => return Ok(()),
@@ -119,7 +128,8 @@ fn check_bucket(url: &str, choice: &RepositoryChoice, context: &Context) -> Resu
             names => break names?,
         }
     };
-    match names.iter().find(|name| !Key::new(name.as_str()).is_ok_and(|key| is_ours(&key))) {
+    let may_stay = |name: &str| is_litter_file(name) || Key::new(name).is_ok_and(|key| is_ours(&key));
+    match names.iter().find(|name| !may_stay(name)) {
         None => Ok(()),
         Some(name) => Err(not_empty(&escape::text(&client.location()), &escape::text(name), url)),
     }

@@ -1,33 +1,41 @@
-//! `lifeboat repair`: rebuilds small objects and the index, and replaces damaged snapshots on request.
+//! `lifeboat repair`: the one answer to damage.
+//!
+//! A check gives the plan, the repair does all that loses nothing, and a second check says what is left. So
+//! `repair` and `check` agree, and whatever is left has a remedy other than another repair.
 
+mod copies;
+mod show;
 mod snapshots;
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
-use crate::cli::commands::replica::heal::heal;
+use crate::cli::commands::check::{self, show::next_step};
+use crate::cli::commands::repair::snapshots::Damaged;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas, versions};
-use crate::maintain::repair::{RepairReport, repair_index};
+use crate::maintain::check::report::{CheckReport, Finding, Severity};
+use crate::maintain::repair::small::{repair_small, restore_slot};
+use crate::maintain::repair::{RepairReport, repair_index, set_aside};
 use crate::maintain::restart;
-use crate::repo::damage;
 use crate::repo::epoch_store::EpochError;
 use crate::repo::open::Repository;
-use crate::store::replicas::compare::Depth;
+use crate::repo::remedy::Remedy;
 use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::{escape, format};
 
-/// Repair what is damaged or missing, as far as the rest of the repository has it
+/// Repair all that can be repaired without loss, and name the next step
 ///
-/// Writes the config, key slots, and the records of `forget` and `prune` again from their spare copies. Reads
-/// and verifies the packs that are missing from the index, and adds them again. Copies what is intact out
-/// of indexed packs that were cut off. `lifeboat check` says whether that is necessary. A restorer's key is
-/// required.
+/// Lists what is damaged, and repairs it from the rest of the repository: the config, key slots, and the
+/// records of `forget` and `prune` from their spare copies, the index from the packs, and replicas from each
+/// other. Copies what is intact out of packs that were cut off. Whatever it replaces is kept below `aside/`.
+/// If something is left that needs a decision, it names the command. A restorer's key is required.
 ///
-/// With replicas, it first replaces bad copies with good ones. Packs are only compared by their size; to read
-/// every copy of them, use `lifeboat replica sync --deep`.
+/// It reads only packs that are known to be damaged, or missing from the index. `lifeboat check --read-data`
+/// finds damage in the others, and `lifeboat replica sync --deep` in every replica's copy of them.
 ///
 /// If the config itself is lost, name the key from `lifeboat key export` with --identity. The exit status is
 /// 4 if something is lost or cannot be repaired.
@@ -61,67 +69,148 @@ pub struct Args {
     /// snapshot with `undelete`, do that again.
     #[arg(long)]
     pub epochs: bool,
+
+    /// Bring back this key slot, which is gone although `key remove` has not removed it
+    ///
+    /// Its key opens the repository again, so make sure that nobody deleted the slot on purpose.
+    #[arg(long, value_name = "SLOT")]
+    pub slot: Vec<String>,
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let repository = opening::changing(context, None, Role::Restorer, "repairing")?;
-    let copies_replaced = replace_copies(context, &repository, args.dry_run);
+    let mut copies = copies::repair(context, &repository, args.dry_run);
     replace_epoch(args, context, &repository)?;
-    let progress = context.output.progress();
-    let report = repair_index(&repository, &progress, context.interrupt()?, args.dry_run, SystemClock.now())?;
-    progress.finish();
-    let mut damaged = Vec::new();
-    // Losses that a person has accepted are no failure, and the search cannot tell them from others.
-    let searches = args.snapshots || damage::load(&repository).accepted.is_empty();
-    let searched = if searches {
-        snapshots::repair(context, &repository, args.dry_run || !args.snapshots, &mut damaged)
-    } else {
-        Ok(())
-    };
+    let plan = check::survey(context, &repository, true)?;
+    show::plan(context, &plan)?;
+    let mut report = mend(args, context, &repository, &plan)?;
+    report.kept_aside.append(&mut copies.kept_aside);
     if !context.output.json {
-        show(context, args, &report, &copies_replaced)?;
-        if args.snapshots {
-            context.output.text(&snapshots::text(&damaged, args.dry_run))?;
-        } else if !damaged.is_empty() {
-            let count = format::counted(damaged.len() as u64, "snapshot has", "snapshots have");
-            context.output.warn(&format!(
-                "{count} lost data: the next backup stores again what the sources still have, and \
-                 `lifeboat repair --snapshots --dry-run` names the rest"
-            ));
-        }
-    } else if searched.is_ok() {
-        let (schema, dry_run) = ("lifeboat.repair/1", args.dry_run);
-        let document = object! {
-            schema, dry_run, copies_replaced, #[serde(flatten)] report: &report, snapshots: &damaged,
-        };
-        context.output.document(&document)?;
+        show::done(context, &report, &copies, args.dry_run)?;
     }
-    searched?;
+    let mut damaged = Vec::new();
+    if args.snapshots {
+        let searched = snapshots::repair(context, &repository, args.dry_run, &mut damaged);
+        if !context.output.json {
+            context.output.text(&snapshots::text(&damaged))?;
+        }
+        searched?;
+    }
     versions::settle(context, &repository, args.dry_run)?;
-    // A lost pack does not matter if no snapshot turns out to need it.
-    let has_lost_data = !damaged.is_empty() || !args.snapshots && !report.packs_lost.is_empty();
-    Ok(
-        if opening::has_lost_records(context, &repository)?
-            || has_lost_data
-            || !report.objects_lost.is_empty()
-        {
-            Outcome::Told(ErrorKind::Damage)
-        } else if args.dry_run {
-            Outcome::Done
-        } else {
-            replicas::ended(context, repository.client())
-        },
-    )
+    let found = if args.dry_run { plan } else { check::survey(context, &repository, false)? };
+    if !args.snapshots && found.findings.iter().any(|one| one.consequence.snapshot_count > 0) {
+        snapshots::repair(context, &repository, true, &mut damaged)?;
+    }
+    let remedy = next(&found, &damaged, args.dry_run);
+    if context.output.json {
+        context.output.document(&object! {
+            schema: "lifeboat.repair/1",
+            dry_run: args.dry_run,
+            copies_replaced: &copies.replaced,
+            copies_added: &copies.added,
+            #[serde(flatten)] report: &report,
+            snapshots: &damaged,
+            remedy: &remedy,
+        })?;
+    } else {
+        tell_rest(args, context, &found, &damaged, &remedy)?;
+    }
+    let is_damaged = if args.dry_run {
+        let stays = |one: &Finding| one.remedy.needs_decision() || !damaged.is_empty();
+        found.findings.iter().any(|one| one.severity == Severity::Damage && stays(one))
+    } else {
+        check::record(context, &found, &remedy)? != Outcome::Done
+    };
+    Ok(if is_damaged || args.snapshots && !damaged.is_empty() {
+        Outcome::Told(ErrorKind::Damage)
+    } else if args.dry_run {
+        Outcome::Done
+    } else {
+        replicas::ended(context, repository.client())
+    })
+}
+
+/// Does all that loses nothing.
+fn mend(
+    args: &Args,
+    context: &Context,
+    repository: &Repository,
+    plan: &CheckReport,
+) -> Result<RepairReport, Failure> {
+    let mut restored = Vec::new();
+    for slot in &args.slot {
+        let unknown = || {
+            Failure::usage(format!("no key slot {slot} is gone and has an intact spare copy"))
+                .hint("`lifeboat check` names those that have")
+        };
+        restored.push(restore_slot(repository, slot, args.dry_run)?.ok_or_else(unknown)?.to_string());
+    }
+    let progress = context.output.progress();
+    let mut report =
+        repair_index(repository, &progress, context.interrupt()?, args.dry_run, SystemClock.now())?;
+    progress.finish();
+    report.objects_mended.append(&mut restored);
+    set_aside(repository, plan, &mut report, args.dry_run)?;
+    Ok(report)
+}
+
+/// The next step for what was `found` after the repair, or in a dry run before it.
+fn next(found: &CheckReport, damaged: &[Damaged], is_dry_run: bool) -> Remedy {
+    let of_snapshot =
+        |one: &Damaged| if one.backup_of.is_some() { Remedy::Backup } else { one.remedy.clone() };
+    let of_finding = |one: &Finding| {
+        let snapshots: Vec<SnapshotId> =
+            one.consequence.snapshots.iter().filter_map(|id| SnapshotId::parse(id)).collect();
+        match &one.remedy {
+            Remedy::Repair if is_dry_run || damaged.iter().any(|one| one.remedy != Remedy::None) => {
+                Remedy::None
+            }
+            // The repair could do nothing about it, and no snapshot can be replaced with a better one.
+            Remedy::Repair if snapshots.is_empty() => Remedy::accept(&one.object),
+            Remedy::Repair => Remedy::Forget { snapshots },
+            remedy => remedy.clone(),
+        }
+    };
+    let left = found.findings.iter().filter(|one| one.severity == Severity::Damage);
+    Remedy::first(left.map(of_finding).chain(damaged.iter().map(of_snapshot)))
+}
+
+/// Says what is left, and what to do about it.
+fn tell_rest(
+    args: &Args,
+    context: &Context,
+    found: &CheckReport,
+    damaged: &[Damaged],
+    remedy: &Remedy,
+) -> CommandResult {
+    if !args.snapshots && !damaged.is_empty() {
+        let count = format::counted(damaged.len() as u64, "snapshot has", "snapshots have");
+        context.output.warn(&format!("{count} lost data; `lifeboat repair --snapshots --dry-run` names it"));
+    }
+    let mut text = show::left(found, args.dry_run) + &next_step(context, remedy);
+    let mut hosts: Vec<&str> = damaged.iter().filter_map(|one| one.backup_of.as_deref()).collect();
+    hosts.sort_unstable();
+    hosts.dedup();
+    if !hosts.is_empty() && *remedy == Remedy::Backup {
+        let otherwise = Remedy::first(damaged.iter().map(|one| one.remedy.clone()));
+        let (hosts, advice) = (hosts.join(", "), otherwise.advice(context.global.repo.as_deref()));
+        text += &escape::text(&format!("If {hosts} cannot be backed up any more: {advice}"));
+        text.push('\n');
+    }
+    context.output.text(&text)
 }
 
 /// Replaces the newest epoch record if it is lost.
 fn replace_epoch(args: &Args, context: &Context, repository: &Repository) -> Result<(), Failure> {
     let Some(EpochError::Damaged { key, .. }) = restart::damage(repository)? else { return Ok(()) };
     if args.dry_run || !args.epochs {
-        let text = format!("{key} is damaged and has no intact copy, so nothing else can be repaired");
-        return Err(Failure::new(ErrorKind::Damage, text).hint(
-            "put `epochs/` back from another copy, or run `lifeboat repair --epochs`; read its help first",
-        ));
+        let mut report = RepairReport::default();
+        repair_small(repository, &mut report, args.dry_run, SystemClock.now())?;
+        if !context.output.json {
+            show::done(context, &report, &copies::Copies::default(), args.dry_run)?;
+        }
+        let text = format!("{key} is damaged and has no intact copy, so the rest cannot be repaired");
+        return Err(Failure::new(ErrorKind::Damage, text).remedied_by(Remedy::RestartEpochs));
     }
     replicas::demand_all(repository.client())?;
     let _lock = opening::lock_epochs(repository)?;
@@ -131,66 +220,4 @@ fn replace_epoch(args: &Args, context: &Context, repository: &Repository) -> Res
          show it, forget what it has signed since, and run `lifeboat key rotate`"
     ));
     Ok(())
-}
-
-/// Replaces the replicas' bad copies, and returns their keys. Objects without a good copy are left to the
-/// rest of the repair, which may still rebuild them.
-fn replace_copies(context: &Context, repository: &Repository, is_dry_run: bool) -> Vec<String> {
-    if repository.client().store().replicas().is_none() {
-        return Vec::new();
-    }
-    context
-        .output
-        .note("the replicas' packs are compared by size only; `lifeboat replica sync --deep` reads them");
-    heal(context, repository, Depth::Metadata, is_dry_run).map(|healed| healed.repaired).unwrap_or_else(
-        |failure| {
-            context.output.warning(&format!("the replicas were not compared: {}", failure.message()));
-            Vec::new()
-        },
-    )
-}
-
-fn show(context: &Context, args: &Args, report: &RepairReport, copies_replaced: &[String]) -> CommandResult {
-    for name in &report.objects_lost {
-        let what = format!("{name} is damaged, and no copy of it is intact; see `lifeboat man disaster`");
-        context.output.warn(&escape::text(&what));
-    }
-    for name in report.packs_lost.iter().filter(|_| !args.snapshots) {
-        context.output.warn(&format!(
-            "pack {name} is missing or damaged, and nothing here can replace it; if you have put it back, \
-             run `lifeboat check --read-data`"
-        ));
-    }
-    if report.decisions_dropped > 0 {
-        context.output.warn(&format!(
-            "{} had no intact copy: check `lifeboat snapshots`, and repeat any `forget` or `protect` \
-             that was lost",
-            format::counted(
-                report.decisions_dropped,
-                "decision about snapshots",
-                "decisions about snapshots"
-            ),
-        ));
-    }
-    for (name, why) in &report.packs_unusable {
-        context.output.warn(&format!("pack {name} cannot be added to the index: {why}"));
-    }
-    if !context.output.quiet {
-        let would = if args.dry_run { "would be done: " } else { "" };
-        let mended = report.objects_mended.iter().map(|name| format!("{would}{name} written again\n"));
-        let deleted = report.leftovers_deleted.iter();
-        let deleted = deleted.map(|name| format!("{would}what was left of {name} deleted\n"));
-        let replaced = copies_replaced.iter().map(|name| format!("{would}bad copies of {name} replaced\n"));
-        context.output.text(&escape::lines(&replaced.chain(mended).chain(deleted).collect::<String>()))?;
-        if report.chunks_rescued > 0 {
-            let chunks = format::counted(report.chunks_rescued, "intact chunk", "intact chunks");
-            context.output.text(&format!("{would}{chunks} copied out of damaged packs\n"))?;
-        }
-        context.output.text(&format!(
-            "{would}{} put back into the index, {} replaced\n",
-            format::counted(report.packs_indexed, "pack", "packs"),
-            format::counted(report.segments_replaced, "damaged segment", "damaged segments"),
-        ))?;
-    }
-    Ok(Outcome::Done)
 }

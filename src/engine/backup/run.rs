@@ -469,7 +469,7 @@ pub fn dry_run(
 fn warn_of_damage(notes: &Notes<'_>, indexed: &IndexedRepository) {
     for damaged in indexed.index().damaged() {
         notes.warn(&format!(
-            "segment {} of the index cannot be used ({}); run `lifeboat check`",
+            "segment {} of the index cannot be used ({}); run `lifeboat repair`",
             damaged.name, damaged.error
         ));
     }

@@ -8,6 +8,7 @@ pub mod check;
 pub mod collect;
 pub mod lock;
 pub mod minority;
+pub mod pairs;
 pub mod recover;
 pub mod repair;
 pub mod restart;

@@ -3,6 +3,10 @@
 //!
 //! The writer of a segment vouches for its contents, so each pack is read completely and every chunk
 //! compared with its id before the pack is added. That needs a restorer's key.
+//!
+//! A repair destroys nothing: what it replaces is kept aside (`repo::aside`).
+
+pub mod small;
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -13,24 +17,19 @@ use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::index::rows::{Location, PackRow};
-use crate::index::segment::{SegmentRows, segment_key};
+use crate::index::segment::{SegmentRows, segment_key, segment_name};
+use crate::maintain::check::report::CheckReport;
 use crate::maintain::collect::copier;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::segments::{self, Sound};
 use crate::pack::directory::Directory;
 use crate::pack::reader::pack_key;
-use crate::repo::config::generations;
-use crate::repo::copies::{compare_spare, has_copies};
+use crate::repo::copies::has_copies;
 use crate::repo::damage::BadPack;
-use crate::repo::epoch::{Epoch, parse_record_key};
-use crate::repo::forget::{DecisionKind, Decisions, decide};
-use crate::repo::layout::{self, CONFIG_KEY};
-use crate::repo::leftovers::leftovers;
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
-use crate::repo::spare::{self, Pair};
 use crate::repo::survey::{Survey, gone_packs};
-use crate::repo::{epoch_store, init};
+use crate::repo::{aside, epoch_store};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 
@@ -39,7 +38,7 @@ use crate::store::key::Key;
 pub struct RepairReport {
     /// Damaged or missing small objects and spare copies that were rewritten from their counterpart.
     pub objects_mended: Vec<String>,
-    /// Leftovers that were removed: spare copies of deleted objects, and damaged old epoch records.
+    /// Leftovers that were removed: spare copies of deleted objects, and damaged ones that nothing needs.
     pub leftovers_deleted: Vec<String>,
     /// Decisions that were discarded because no copy is intact.
     pub decisions_dropped: u64,
@@ -56,88 +55,33 @@ pub struct RepairReport {
     pub packs_unusable: Vec<(PackName, String)>,
     /// Packs that are missing or damaged, and have contents that no other pack has.
     pub packs_lost: Vec<PackName>,
+    /// Where the objects that were replaced or removed are kept.
+    pub kept_aside: Vec<String>,
+    /// Small objects that the store does not hand out, and that were left alone.
+    pub unchecked: Vec<String>,
 }
 
-/// Compares the config, key slots, epoch records and decisions with their spare copies, and rewrites
-/// whichever of each pair is damaged or missing.
-pub fn repair_small(
+/// Moves the damaged objects that `found` says nothing needs to `aside/`. Segments are left to
+/// [`repair_index`], which first indexes their packs again.
+pub fn set_aside(
     repository: &Repository,
+    found: &CheckReport,
     report: &mut RepairReport,
     is_dry_run: bool,
-    now: Timestamp,
 ) -> Result<(), CollectError> {
-    let (client, keyring) = (repository.client(), repository.keyring());
-    let listed = client.list("")?;
-    let mut names = spare::doubled(listed.iter().map(|meta| meta.key.as_str()));
-    names.insert(CONFIG_KEY);
-    let needless = leftovers(repository, &listed)?;
-    let newest = epoch_store::newest_intact(client, keyring)?;
-    for name in names {
-        let key = Key::new(name)?;
-        let pair = compare_spare(client, keyring, &key)?;
-        match pair {
-            Pair::Sound => continue,
-            Pair::Missing(_) if needless.contains(name) => {
-                if !is_dry_run {
-                    spare::delete(client, &key)?;
-                }
-                report.leftovers_deleted.push(name.into());
-                continue;
+    for finding in found.findings.iter().filter(|one| one.is_useless && segment_name(&one.object).is_none()) {
+        let key = Key::new(&finding.object)?;
+        if !is_dry_run {
+            report.kept_aside.extend(aside::keep(repository, &key)?);
+            match repository.client().delete(&key) {
+                // The finding stays, and can be accepted.
+                Err(StoreError::Denied { .. }) => continue,
+                deleted => deleted?,
             }
-            Pair::Lost if name == CONFIG_KEY && is_dry_run => {}
-            Pair::Lost if name == CONFIG_KEY => init::rebuild_config(repository)?,
-            Pair::Lost if name.starts_with(layout::DECISIONS_PREFIX) => {
-                report.decisions_dropped += 1;
-                if !is_dry_run {
-                    report.snapshots_returned += drop_decision(repository, &key, now)?;
-                }
-                continue;
-            }
-            Pair::Lost if is_history(name, &newest) => {
-                match if is_dry_run { Ok(()) } else { spare::delete(client, &key) } {
-                    // A restorer's policy may not allow it; `prune` deletes old records in time.
-                    Err(StoreError::Denied { .. }) => {}
-                    deleted => report.leftovers_deleted.push(deleted.map(|()| name.into())?),
-                }
-                continue;
-            }
-            Pair::Lost => {
-                report.objects_lost.push(name.into());
-                continue;
-            }
-            pair if !is_dry_run => spare::mend(client, &key, &pair)?,
-            _ => {}
         }
-        report.objects_mended.push(name.into());
-    }
-    // An exported key holds the later key generations, so their list can be rebuilt if it is lost.
-    let generations = &repository.config().public.generations;
-    let newest = generations.len() as u32;
-    if newest > generations::newest(client)?.unwrap_or(1) {
-        if !is_dry_run && let Ok(root) = keyring.root("writing the list of newer keys") {
-            generations::add(client, root, generations)?;
-        }
-        report.objects_mended.push(generations::key_of(newest)?.to_string());
+        report.leftovers_deleted.push(finding.object.clone());
     }
     Ok(())
-}
-
-/// True if `key` is an epoch record or list that `newest` has superseded.
-fn is_history(key: &str, newest: &Epoch) -> bool {
-    epoch_store::is_spent(key, newest) || parse_record_key(key).is_some_and(|number| number < newest.number)
-}
-
-/// Deletes an unreadable decision. Because it may have undone a `forget`, all forgotten snapshots that still
-/// exist are made visible again. Returns their number.
-fn drop_decision(repository: &Repository, key: &Key, now: Timestamp) -> Result<u64, CollectError> {
-    let (client, keyring) = (repository.client(), repository.keyring());
-    let decisions = Decisions::read(client, keyring)?;
-    let forgotten = decisions.forgotten();
-    if !forgotten.is_empty() {
-        decide(client, keyring, decisions.undo(DecisionKind::Forget, &forgotten), now)?;
-    }
-    spare::delete(client, key)?;
-    Ok(forgotten.len() as u64)
 }
 
 /// Adds every intact pack that is in no segment to the index, then removes damaged segments.
@@ -150,7 +94,9 @@ pub fn repair_index(
 ) -> Result<RepairReport, CollectError> {
     repository.keyring().need(Role::Restorer, "reading packs")?;
     let mut report = RepairReport::default();
-    repair_small(repository, &mut report, is_dry_run, now)?;
+    small::repair_small(repository, &mut report, is_dry_run, now)?;
+    // To an older key, all that was sealed since the last rotation would look damaged.
+    repository.keyring().need_newest()?;
     let standing = epoch_store::standing(repository.client(), repository.keyring())?;
     let Survey { indexed, stored } = repository.clone().survey(&standing.excluded)?;
     let Sound { packs: named, damaged } = segments::sound(repository)?;
@@ -193,7 +139,9 @@ pub fn repair_index(
     report.packs_lost = lost.into_iter().collect();
     // Delete the damaged segments last, once their packs have been re-indexed.
     for name in damaged.iter().filter(|_| !is_dry_run) {
-        repository.client().delete(&Key::new(segment_key(name))?)?;
+        let key = Key::new(segment_key(name))?;
+        report.kept_aside.extend(aside::keep(repository, &key)?);
+        repository.client().delete(&key)?;
     }
     Ok(report)
 }

@@ -8,6 +8,7 @@
 mod error;
 pub mod fingerprint;
 pub mod generations;
+pub mod site;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -20,7 +21,8 @@ use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::crypto::sign::{PublicKey, SigningKey, signature_from_text, signature_to_text};
 use crate::crypto::x25519::Recipient;
-use crate::repo::layout::CONFIG_KEY;
+use crate::repo::config::site::{Site, recognise};
+use crate::repo::layout::{CONFIG_KEY, KEYS_PREFIX};
 use crate::repo::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -254,13 +256,19 @@ impl Config {
                 Err(error) => Ok(Err(error)),
             });
         let is_lost = match &read {
-            Ok(Err(error)) => error.is_not_found() || error.is_of_one_object(),
+            Ok(Err(error)) => error.is_of_one_object(),
             Ok(Ok(_)) => false,
             Err(error) => is_damage(error),
         };
-        let spare = || spare::read(client, &config_key(), limits::CONFIG_MAX_BYTES);
-        let read = match is_lost.then(spare).flatten().map(|body| Self::decode(&body, &location)) {
-            Some(Ok(config)) => Ok(Ok(config)),
+        let site = is_lost.then(|| recognise(client, &**client.store())).transpose()?;
+        let read = match site {
+            Some(Site::Repository(_)) => {
+                let spare = spare::read(client, &config_key(), limits::CONFIG_MAX_BYTES);
+                spare
+                    .and_then(|body| Self::decode(&body, &location).ok())
+                    .map_or(read, |config| Ok(Ok(config)))
+            }
+            Some(site @ (Site::Foreign(_) | Site::Occupied)) => return Err(Self::explain(client, site)),
             _ => read,
         };
         match read? {
@@ -273,29 +281,28 @@ impl Config {
                 }
                 Ok(config)
             }
-            Err(error) if error.is_not_found() => Err(Self::explain_missing(client)?),
+            Err(error) if error.is_not_found() => Err(Self::explain(client, site.unwrap_or(Site::Vacant))),
             Err(source) => Err(ConfigError::from(source)),
         }
     }
 
-    /// Why there is no config: there never was one, it was deleted, or it is lost.
-    pub fn explain_missing(client: &Client) -> Result<ConfigError, ConfigError> {
+    /// Why `site` has no config to load: there never was one, it was deleted or lost, or it is not ours.
+    pub fn explain(client: &Client, site: Site) -> ConfigError {
         let location = client.location();
-        if let Some(time) = client.deleted_at(&config_key()) {
-            return Ok(ConfigError::Deleted {
-                location,
-                time: format::rfc3339(time),
-                before: format::rfc3339(time.minus(SECOND)),
-            });
-        }
-        // Check `keys/` last: an interrupted `init` may leave keys and nothing else.
-        for folder in ["snapshots/", "index/", "packs/", "keys/"] {
-            let objects = client.list(folder).map_err(ConfigError::from)?.len();
-            if objects > 0 {
-                return Ok(ConfigError::Missing { location, folder, objects });
+        match (site, client.deleted_at(&config_key())) {
+            (Site::Foreign(program), _) => ConfigError::Foreign { location, program },
+            (Site::Occupied, _) => ConfigError::Occupied { location },
+            (_, Some(time)) => {
+                let (time, before) = (format::rfc3339(time), format::rfc3339(time.minus(SECOND)));
+                ConfigError::Deleted { location, time, before }
             }
+            (Site::Remains { folder, objects }, None) => ConfigError::Missing { location, folder, objects },
+            (Site::Unfinished { objects }, None) => {
+                ConfigError::Missing { location, folder: KEYS_PREFIX, objects }
+            }
+            (Site::Repository(_), None) => ConfigError::Damaged { location, what: "it cannot be read" },
+            (Site::Vacant, None) => ConfigError::NoRepository { location },
         }
-        Ok(ConfigError::NoRepository { location })
     }
 
     /// Writes the config of a new repository. The repository exists from this point on.

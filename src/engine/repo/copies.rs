@@ -8,6 +8,7 @@ use std::ops::Range;
 use bytes::Bytes;
 
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
+use crate::base::limits;
 use crate::index::rows::PackRow;
 use crate::index::segment::{decode_segment, segment_name};
 use crate::pack::directory::Directory;
@@ -93,14 +94,33 @@ pub fn verdict(
 
 /// Compares `key` with its spare copy. An invalid object without an intact spare is `Lost`.
 pub fn compare_spare(client: &Client, keyring: &Keyring, key: &Key) -> Result<Pair, StoreError> {
-    let pair = spare::compare(client, key)?;
-    let is_bad = match &pair {
-        Pair::Alone(body) | Pair::SpareDamaged(body) => {
-            verdict(keyring, &|_| None, key, body) == Verdict::Bad
+    let judge = |body: &Bytes| verdict(keyring, &|_| None, key, body);
+    Ok(match spare::compare(client, key)? {
+        Pair::Alone(body) | Pair::SpareDamaged(body) if judge(&body) == Verdict::Bad => Pair::Lost,
+        Pair::Disputed(body) if judge(&body) == Verdict::Good => Pair::SpareDamaged(body),
+        Pair::Disputed(_) => Pair::Lost,
+        pair => pair,
+    })
+}
+
+/// True if `keyring` belongs to the repository in `client`, whose config is lost: it verifies some object.
+pub fn is_of(client: &Client, keyring: &Keyring) -> Result<bool, StoreError> {
+    /// Maximum number of objects tried in each folder.
+    const TRIED: usize = 64;
+    for folder in [layout::KEYS_PREFIX, "snapshots/", "index/"] {
+        let listed = client.list(folder)?;
+        // A spare copy is intact whatever the key.
+        for meta in listed.iter().filter(|meta| spare::original_of(meta.key.as_str()).is_none()).take(TRIED) {
+            match client.get_bounded(&meta.key, limits::SEGMENT_MAX_BYTES) {
+                Ok(body) if verdict(keyring, &|_| None, &meta.key, &body) == Verdict::Good => {
+                    return Ok(true);
+                }
+                Err(error) if !error.is_of_one_object() => return Err(error),
+                _ => {}
+            }
         }
-        _ => false,
-    };
-    Ok(if is_bad { Pair::Lost } else { pair })
+    }
+    Ok(false)
 }
 
 /// The directory of the pack `row`, if `body` is the complete pack and every chunk in it matches its id.

@@ -12,6 +12,7 @@ use crate::chunker::ChunkerParams;
 use crate::crypto::prompts::Prompts;
 use crate::crypto::recipients::SlotRecipient;
 use crate::repo::certificate::ANY_HOST;
+use crate::repo::config::site::{Site, recognise};
 use crate::repo::config::{ChunkerSpec, Config, ConfigError, config_key};
 use crate::repo::keyring::Keyring;
 use crate::repo::open::{OpenError, Repository};
@@ -34,7 +35,7 @@ pub fn create(
     now: Timestamp,
     prompts: &Arc<dyn Prompts>,
 ) -> Result<(Config, Keyring), OpenError> {
-    refuse_remains(client)?;
+    refuse_used(client)?;
     let params = ChunkerParams::default();
     let chunker = ChunkerSpec {
         algorithm: params.algorithm,
@@ -77,17 +78,16 @@ pub fn rebuild_config(repository: &Repository) -> Result<(), OpenError> {
     spare::replace(client, &config_key(), config.encode(root).into()).map_err(OpenError::Store)
 }
 
-/// Refuses a location that has or had a repository: a new config would make its packs unreadable for good.
-fn refuse_remains(client: &Client) -> Result<(), OpenError> {
-    match client.stat(&config_key()) {
-        Ok(_) => return Err(ConfigError::Exists { location: client.location() }.into()),
-        Err(StoreError::NotFound { .. }) => {}
-        Err(error) => return Err(OpenError::Store(error)),
-    }
-    match Config::explain_missing(client)? {
-        // Keys without a config are leftovers of an interrupted `init`.
-        ConfigError::NoRepository { .. } | ConfigError::Missing { folder: "keys/", .. } => Ok(()),
-        remains => Err(remains.into()),
+/// Refuses a place that has or had a repository, of any program: a new config would make it unreadable.
+pub fn refuse_used(client: &Client) -> Result<(), ConfigError> {
+    let site = recognise(client, &**client.store())?;
+    let has_config = || client.stat(&config_key()).is_ok();
+    match (site, Config::explain(client, site)) {
+        (_, deleted @ ConfigError::Deleted { .. }) => Err(deleted),
+        (Site::Vacant | Site::Unfinished { .. }, _) => Ok(()),
+        (Site::Repository(_), _) => Err(ConfigError::Exists { location: client.location() }),
+        (Site::Remains { .. }, _) if has_config() => Err(ConfigError::Exists { location: client.location() }),
+        (_, error) => Err(error),
     }
 }
 

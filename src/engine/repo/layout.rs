@@ -3,8 +3,10 @@
 use crate::base::limits;
 
 pub const CONFIG_KEY: &str = "config";
-pub(in crate::repo) const KEYS_PREFIX: &str = "keys/";
+pub const KEYS_PREFIX: &str = "keys/";
 pub const DECISIONS_PREFIX: &str = "decisions/";
+/// What `repair` has replaced; see `repo::aside`.
+pub const ASIDE_PREFIX: &str = "aside/";
 
 /// Sanitises a host name for use in an object key: invalid characters become `_`.
 pub fn host_for_key(name: &str) -> String {

@@ -1,4 +1,4 @@
-//! Finds spare copies of objects that were deleted on purpose: by hand, or by a version without spare copies.
+//! Finds spare copies of objects that were deleted on purpose.
 //!
 //! A lost object also leaves its spare copy behind, and is restored from it. But deleted objects must not
 //! come back, least of all a removed key, so this module identifies the spares that are no longer needed.
@@ -9,7 +9,8 @@ use crate::base::ids::SnapshotId;
 use crate::repo::forget::{DecisionError, Decisions};
 use crate::repo::layout::{self, CONFIG_KEY};
 use crate::repo::open::Repository;
-use crate::repo::{epoch, epoch_store, forget, rotate, slots, snapshot, spare};
+use crate::repo::slots::removal;
+use crate::repo::{epoch, epoch_store, forget, rotate, snapshot, spare};
 use crate::store::ObjectMeta;
 
 /// Deliberately deleted objects whose spare copy remains. `listed` must cover the whole repository.
@@ -19,7 +20,7 @@ pub fn leftovers(repository: &Repository, listed: &[ObjectMeta]) -> Result<BTree
     let mut left = spare::doubled(names.iter().copied());
     left.retain(|name| *name != CONFIG_KEY && !names.contains(name));
     let has = |prefix: &str| left.iter().any(|name| name.starts_with(prefix));
-    let newest = if has(epoch::PREFIX) { Some(epoch_store::newest(client, keyring)?.epoch) } else { None };
+    let newest = if has(epoch::PREFIX) { Some(epoch_store::newest_intact(client, keyring)?) } else { None };
     let mut spent: Vec<String> = Vec::new();
     if has(layout::DECISIONS_PREFIX) {
         let stored: HashSet<SnapshotId> =
@@ -27,10 +28,11 @@ pub fn leftovers(repository: &Repository, listed: &[ObjectMeta]) -> Result<BTree
         let decisions = Decisions::read(client, keyring)?;
         spent.extend(decisions.spent(&stored).iter().map(|one| forget::name_of(&one.name)));
     }
+    let removed = removal::remains(client, names.iter().copied());
     left.retain(|name| {
         newest.as_ref().is_some_and(|newest| epoch_store::is_spent(name, newest))
             || spent.iter().any(|key| key == name)
-            || slots::is_removed(name, &names)
+            || removed.values().any(|keys| keys.contains(*name))
             || rotate::is_outdated(name, repository.config().current())
     });
     Ok(left.into_iter().map(str::to_owned).collect())

@@ -1,5 +1,6 @@
 //! Floor 5: the repository: config, keys, sessions, snapshots, trees. Its format is in docs/FORMAT.md.
 
+pub mod aside;
 pub mod attachment;
 pub mod author;
 pub mod certificate;
@@ -27,6 +28,7 @@ pub mod pin;
 pub mod publisher;
 pub mod read;
 pub mod record;
+pub mod remedy;
 pub mod revoke;
 pub mod rotate;
 pub mod session;

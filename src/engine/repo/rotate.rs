@@ -10,6 +10,7 @@ use bytes::Bytes;
 
 use crate::crypto::sealed;
 use crate::crypto::sign::PublicKey;
+use crate::repo::certificate::Certificate;
 use crate::repo::config::{GENERATIONS_MAX, Generation, PublicHalves, generations};
 use crate::repo::keyring::Keyring;
 use crate::repo::layout::KEYS_PREFIX;
@@ -57,17 +58,43 @@ pub fn rotate(
         }
     }
     for (slot, certificate) in &holders {
-        let keys = keys.iter().map(|keys| keys.of_role(certificate.role)).collect();
-        let sealed = sealed::seal(&certificate.recipient, &Renewal { keys }.encode())
-            .map_err(|source| SlotError::Seal { recipient: slot.clone(), source })?;
-        spare::create(client, &renewal_key(slot, newest)?, Bytes::from(sealed))
-            .map_err(|source| SlotError::store(slot, source))?;
+        renew(client, slot, certificate, &keys, newest)?;
     }
     if !generations::add(client, root, &all).map_err(store_error)? {
         return Err(SlotError::Rotated);
     }
     clear_away(client, newest)?;
     Ok(Rotated { generation: number, slots: holders.into_iter().map(|(slot, _)| slot).collect() })
+}
+
+/// Gives `slot` the newest keys, unless it has them: a rotation passes over a slot that is missing.
+pub fn catch_up(
+    client: &Client,
+    public: &PublicHalves,
+    keyring: &Keyring,
+    slot: &str,
+) -> Result<(), SlotError> {
+    let [_, .., newest] = &public.generations[..] else { return Ok(()) };
+    keyring.need_newest()?;
+    if client.stat(&renewal_key(slot, newest)?).is_ok() {
+        return Ok(());
+    }
+    renew(client, slot, &certificate_of(client, public, slot)?, &keyring.contents().keys, newest)
+}
+
+/// Stores those of `keys` that the holder of `certificate` may have, sealed to it.
+fn renew(
+    client: &Client,
+    slot: &str,
+    certificate: &Certificate,
+    keys: &[GenerationKeys],
+    newest: &Generation,
+) -> Result<(), SlotError> {
+    let keys = keys.iter().map(|keys| keys.of_role(certificate.role)).collect();
+    let sealed = sealed::seal(&certificate.recipient, &Renewal { keys }.encode())
+        .map_err(|source| SlotError::Seal { recipient: slot.into(), source })?;
+    spare::create(client, &renewal_key(slot, newest)?, Bytes::from(sealed))
+        .map_err(|source| SlotError::store(slot, source))
 }
 
 /// Deletes the key files of earlier rotations; the newest files include their keys.

@@ -150,6 +150,8 @@ pub enum Pair {
     Damaged(Bytes),
     /// The object is missing; holds the contents from its intact spare copy.
     Missing(Bytes),
+    /// The copy is damaged, and contradicts the object: only a key can tell whether that is intact.
+    Disputed(Bytes),
     /// Neither is intact.
     Lost,
 }
@@ -180,15 +182,24 @@ pub fn compare(client: &Client, key: &Key) -> Result<Pair, StoreError> {
             Pair::SpareDamaged(body)
         }
         (Some(body), None) if spare.len() < HEAD_BYTES => Pair::Alone(body),
-        (Some(_), None) => Pair::Lost,
+        // A copy that was replaced altogether says nothing about the object.
+        (Some(body), None) if !body.is_empty() && !resembles(&spare[HEAD_BYTES..], &body) => {
+            Pair::SpareDamaged(body)
+        }
+        (Some(body), None) => Pair::Disputed(body),
     })
+}
+
+/// True if the two have most bytes in common, as far as the shorter one goes.
+fn resembles(one: &[u8], other: &[u8]) -> bool {
+    2 * one.iter().zip(other).filter(|(one, other)| one == other).count() >= one.len().min(other.len())
 }
 
 /// Repairs the object `key`, or its copy, according to the result of [`compare`]. An object without a copy
 /// gets one, so the caller must have verified the object.
 pub fn mend(client: &Client, key: &Key, pair: &Pair) -> Result<(), StoreError> {
     match pair {
-        Pair::Sound | Pair::Lost => Ok(()),
+        Pair::Sound | Pair::Disputed(_) | Pair::Lost => Ok(()),
         Pair::Alone(body) | Pair::SpareDamaged(body) => client.put(&spare_key(key)?, encode(key, body)),
         Pair::Damaged(body) | Pair::Missing(body) => client.put(key, body.clone()),
     }

@@ -22,7 +22,7 @@ use rustix::io::Errno;
 use crate::base::hex;
 use crate::base::time::Clock as _;
 use crate::store::error::StoreError;
-use crate::store::key::{Key, RESERVED_SEGMENT, check_prefix};
+use crate::store::key::{Key, RESERVED_SEGMENT, check_prefix, is_litter_folder};
 use crate::store::{BlockingStore, ObjectMeta, reserve};
 use crate::sys::clock::SystemClock;
 use crate::sys::dir::scan;
@@ -301,9 +301,11 @@ impl Inner {
         for entry in listing.entries {
             let Ok(name) = str::from_utf8(&entry.name) else { continue };
             let Ok(key) = Key::new(format!("{folder}{name}")) else { continue };
-            if entry.stat.kind == FileKind::Dir && key.as_str() != LOST_AND_FOUND {
+            if entry.stat.kind == FileKind::Dir && key.as_str() != LOST_AND_FOUND && !is_litter_folder(name) {
                 pending.push(format!("{key}/"));
-            } else if let Ok(meta) = self.meta(&key, &entry.stat) {
+            } else if !key.is_litter()
+                && let Ok(meta) = self.meta(&key, &entry.stat)
+            {
                 found.push(meta);
             }
         }

@@ -42,6 +42,12 @@ impl Key {
         !matches!(folder, "packs" | "index" | "snapshots" | "sessions" | "decisions")
     }
 
+    /// True for a file that a file manager or a NAS leaves wherever it looks. Listings leave these out.
+    pub fn is_litter(&self) -> bool {
+        let (folder, name) = self.split();
+        is_litter_file(name) || folder.split('/').any(is_litter_folder)
+    }
+
     /// Splits at the last `/` into folder and name. The folder is empty for a top-level key.
     pub fn split(&self) -> (&str, &str) {
         self.0.rsplit_once('/').unwrap_or(("", &self.0))
@@ -58,6 +64,22 @@ impl fmt::Debug for Key {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "Key({})", self.0)
     }
+}
+
+/// True for a file or folder that a file manager, a NAS or a network file system leaves behind.
+pub fn is_litter_file(name: &str) -> bool {
+    let windows = ["Thumbs.db", "Thumbs.db:encryptable", "ehthumbs.db", "ehthumbs_vista.db", "desktop.ini"];
+    is_litter_folder(name) || windows.iter().any(|known| name.eq_ignore_ascii_case(known))
+}
+
+/// Like [`is_litter_file`], without the names that a host could have.
+pub fn is_litter_folder(name: &str) -> bool {
+    const NAMES: &str = ".DS_Store .AppleDouble .AppleDB .AppleDesktop .localized .fseventsd .Spotlight-V100 \
+        .TemporaryItems .DocumentRevisions-V100 .VolumeIcon.icns .apdisk .metadata_never_index __MACOSX \
+        .directory .hidden .stfolder .stignore .dropbox @eaDir @Recycle @Recently-Snapshot";
+    let beginnings = ["._", ".Trash", ".@__", ".nfs", ".fuse_hidden", ".smbdelete"];
+    name.starts_with(['.', '@', '_'])
+        && (NAMES.split(' ').any(|known| name == known) || beginnings.iter().any(|one| name.starts_with(one)))
 }
 
 /// Checks the argument of `list`: empty, or a key followed by `/`.

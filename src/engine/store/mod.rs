@@ -85,7 +85,7 @@ pub struct ObjectMeta {
 ///   unsafe on a store that does not choose one.
 /// - **Listing** returns every object under the prefix that existed during the whole call, once, sorted by
 ///   key in byte order. Objects created or deleted meanwhile may be missing or included, but never cause an
-///   error.
+///   error. What file managers leave behind ([`Key::is_litter`]) is no object.
 /// - **Errors.** `AlreadyExists`, `NotFound`, `TooLarge`, `ReadOnly` and `InvalidKey` mean that nothing was
 ///   changed. After any other error of `create`, `put` or `delete` the outcome is unknown: the operation may
 ///   have succeeded, and a repetition may find the result of the first attempt.

@@ -7,6 +7,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
 use crate::maintain::check::report::{CheckReport, Severity};
 use crate::notify::alarm::advice;
+use crate::repo::remedy::{Remedy, Step};
 use crate::text::{escape, format};
 
 /// Maximum findings per notification, and paths per finding. The suggested command shows the rest.
@@ -15,7 +16,7 @@ const ALARM_FINDINGS: usize = 5;
 /// Prints the result; the replicas in `away` could not be read.
 pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> CommandResult {
     let style = context.output.style;
-    let mut text = String::new();
+    let (mut text, next) = (String::new(), report.remedy());
     for finding in &report.findings {
         let severity = match finding.severity {
             Severity::Damage => style.red("damage"),
@@ -39,7 +40,7 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
         for path in consequence.paths.iter().take(5) {
             let _ = writeln!(text, "    loses {}", escape::text(path));
         }
-        if !finding.advice.is_empty() {
+        if !finding.advice.is_empty() && (finding.remedy != next || next == Remedy::None) {
             let _ = writeln!(text, "    {}", escape::text(&finding.advice));
         }
     }
@@ -80,11 +81,19 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
         };
         let _ = writeln!(text, "{verdict}{}\n{looked}", escape::text(&away));
     }
-    context.output.text(&text)
+    context.output.text(&(text + &next_step(context, &next)))
+}
+
+/// The line that names `remedy` as the next step; empty if there is none.
+pub fn next_step(context: &Context, remedy: &Remedy) -> String {
+    match remedy {
+        Remedy::None => String::new(),
+        remedy => format!("Next: {}\n", escape::text(&remedy.advice(context.global.repo.as_deref()))),
+    }
 }
 
 /// The notification text for damage: its extent, the first findings and advice. Empty if undamaged.
-pub fn alarm(report: &CheckReport, repository: &str) -> String {
+pub fn alarm(report: &CheckReport, remedy: &Remedy, repository: &str) -> String {
     if report.failure() != Some(ErrorKind::Damage) {
         return String::new();
     }
@@ -97,9 +106,14 @@ pub fn alarm(report: &CheckReport, repository: &str) -> String {
             let _ = writeln!(text, "  loses {path}");
         });
     }
-    let tried = damage().map(|finding| finding.advice.as_str()).find(|advice| !advice.is_empty());
-    let tried = tried.map(|advice| format!("{text}\n{advice}")).unwrap_or(text);
-    advice(tried.trim_end(), &format!("lifeboat check --repo {repository}"))
+    // What gives something up is never the command to type unread.
+    let first = match remedy {
+        Remedy::Sync { .. } | Remedy::Repair | Remedy::ReadData => {
+            Step::from(remedy.clone()).line(Some(repository))
+        }
+        _ => format!("lifeboat check --repo {}", escape::shell(repository)),
+    };
+    advice(format!("{text}\n{}", remedy.advice(Some(repository))).trim_end(), &first)
 }
 
 /// The result of a check whose key cannot read snapshots.

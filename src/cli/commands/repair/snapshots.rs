@@ -16,6 +16,8 @@ use crate::remake::salvage::Salvager;
 use crate::repo::choose::{SnapshotList, describe};
 use crate::repo::forget::Decisions;
 use crate::repo::open::Repository;
+use crate::repo::remedy::Remedy;
+use crate::repo::snapshot::Snapshot;
 use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::{escape, format};
@@ -34,6 +36,12 @@ pub struct Damaged {
     fault: Option<String>,
     #[serde(skip)]
     name: String,
+    /// What is left to do about it.
+    #[serde(skip)]
+    pub remedy: Remedy,
+    /// Its host, if it is the newest of its sources, so that a backup may store the lost data again.
+    #[serde(skip)]
+    pub backup_of: Option<String>,
 }
 
 /// Adds the damaged snapshots to `found`. After an error, it still has those that were replaced before.
@@ -45,13 +53,18 @@ pub fn repair(
 ) -> Result<(), Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let protected = Decisions::read(client, keyring)?.protected(SystemClock.now());
+    let unless_protected = |snapshot: SnapshotId, remedy: Remedy| {
+        if protected.contains_key(&snapshot) { Remedy::Release { snapshot } } else { remedy }
+    };
     // The index is read after the snapshots were listed, so it contains everything that they need.
     let SnapshotList { snapshots, unreadable, .. } = SnapshotList::read(client, keyring)?;
     found.extend(unreadable.into_iter().map(|one| Damaged {
         snapshot: one.id,
         new: None,
         lost: Losses::default(),
-        fault: Some(format!("its record cannot be read; abandon it with `lifeboat forget {}`", one.id)),
+        fault: Some("its record cannot be read".into()),
+        remedy: unless_protected(one.id, Remedy::forget(one.id)),
+        backup_of: None,
         name: format!("{} of {}", one.id.short(), one.host),
     }));
     let indexed = repository.clone().load_index()?;
@@ -62,18 +75,15 @@ pub fn repair(
     let mut salvager = Salvager::new(&reading, &snapshots, &remaking);
     progress.event(Event::Stage("looking for lost data"));
     for old in &snapshots {
-        let short = old.id.short();
-        let (mut lost, fault) = match salvager.losses(old) {
+        let (mut lost, fault, remedy) = match salvager.losses(old) {
             Ok(lost) if lost.count == 0 => continue,
             Ok(lost) if protected.contains_key(&old.id) => {
-                (lost, Some(format!("it is protected; release it with `lifeboat protect {short} --release`")))
+                (lost, Some("it is protected"), Remedy::GiveUpData)
             }
             Err(error) if error.is_of_one_snapshot() && error.kind() == ErrorKind::Damage => {
-                let why =
-                    format!("its top directory cannot be read; abandon it with `lifeboat forget {short}`");
-                (Losses::default(), Some(why))
+                (Losses::default(), Some("its top directory cannot be read"), Remedy::forget(old.id))
             }
-            lost => (lost?, None),
+            lost => (lost?, None, Remedy::GiveUpData),
         };
         let away = client.away();
         if !away.is_empty() {
@@ -84,14 +94,19 @@ pub fn repair(
             let Some(replaced) = salvager.replace(old)? else { continue };
             (new, lost) = (Some(replaced.0), replaced.1);
         }
-        found.push(Damaged { snapshot: old.id, new, lost, fault, name: describe(old) });
+        let is_later =
+            |one: &Snapshot| (&one.host, &one.sources) == (&old.host, &old.sources) && one.time > old.time;
+        let backup_of = (new.is_none() && !snapshots.iter().any(is_later)).then(|| old.host.clone());
+        let remedy = if new.is_some() { Remedy::None } else { unless_protected(old.id, remedy) };
+        let (fault, name) = (fault.map(str::to_owned), describe(old));
+        found.push(Damaged { snapshot: old.id, new, lost, fault, name, remedy, backup_of });
     }
     progress.finish();
     Ok(())
 }
 
-/// Names what each snapshot has lost, and the next command.
-pub fn text(found: &[Damaged], is_dry_run: bool) -> String {
+/// Names what each snapshot has lost.
+pub fn text(found: &[Damaged]) -> String {
     let mut lines = Vec::new();
     for Damaged { new, lost, fault, name, .. } in found {
         lines.push(match (fault, new) {
@@ -106,12 +121,10 @@ pub fn text(found: &[Damaged], is_dry_run: bool) -> String {
     }
     if !found.is_empty() && found.iter().all(|one| one.new.is_some()) {
         lines.push(
-            "Next: `lifeboat prune --max-unused 0%` deletes the damaged snapshots and packs; until then, \
+            "`lifeboat prune --max-unused 0%` deletes the damaged snapshots and packs; until then, \
              `lifeboat undelete` brings the snapshots back"
                 .into(),
         );
-    } else if is_dry_run && found.iter().any(|one| one.fault.is_none()) {
-        lines.push("Back up first: data that the sources still have need not be given up".into());
     }
     lines.iter().map(|line| format!("{}\n", escape::text(line))).collect()
 }

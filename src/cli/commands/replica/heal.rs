@@ -36,11 +36,13 @@ pub struct Healed {
 }
 
 /// Compares the copies to this `depth`, and replaces bad ones with good ones; packs need a restorer's key.
+/// Each bad copy is first handed to `keep`, which returns false if it must not be replaced.
 pub fn heal(
     context: &Context,
     repository: &Repository,
     depth: Depth,
     is_dry_run: bool,
+    keep: &mut dyn FnMut(&Key, &Bytes) -> bool,
 ) -> Result<Healed, Failure> {
     let indexed = repository.clone().load_index()?;
     let client = indexed.repository().client();
@@ -64,7 +66,7 @@ pub fn heal(
             false => Verdict::Bad,
         };
         match good_copy(client, &key, &judge)
-            .and_then(|good| if is_dry_run { Ok(()) } else { spread(client, &key, &good) })
+            .and_then(|good| if is_dry_run { Ok(()) } else { spread(client, &key, &good, keep) })
         {
             Ok(()) => healed.repaired.push(name.clone()),
             Err(why) => healed.unrepaired.push(Unrepaired { key: name.clone(), why }),
@@ -118,7 +120,20 @@ fn good_copy(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> R
 }
 
 /// Overwrites every other copy of `key` with `good`.
-fn spread(client: &Client, key: &Key, good: &Bytes) -> Result<(), &'static str> {
+fn spread(
+    client: &Client,
+    key: &Key,
+    good: &Bytes,
+    keep: &mut dyn FnMut(&Key, &Bytes) -> bool,
+) -> Result<(), &'static str> {
+    let mut is_kept = true;
+    client.each_copy(key, limits::PACK_MAX_BYTES, |body| {
+        is_kept &= body == good || keep(key, &body);
+        false
+    });
+    if !is_kept {
+        return Err("a bad copy cannot be kept aside");
+    }
     match client.heal(key, limits::PACK_MAX_BYTES, &|body| body == good) {
         Some(rescued) if rescued.is_everywhere => Ok(()),
         Some(_) => Err("a replica could not be reached, or its copy could not be replaced"),

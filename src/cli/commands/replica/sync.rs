@@ -60,7 +60,8 @@ pub fn run(args: &SyncArgs, context: &Context, figures: &mut Figures) -> Command
     }
     let mut synced = sync(args, context, &client)?;
     let healed = if args.deep {
-        heal(context, &opening::repository(context, None, Role::Restorer)?, Depth::Contents, false)?
+        let repository = opening::repository(context, None, Role::Restorer)?;
+        heal(context, &repository, Depth::Contents, false, &mut |_, _| true)?
     } else {
         Healed::default()
     };

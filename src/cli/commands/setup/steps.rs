@@ -20,6 +20,7 @@ use crate::cli::settings::repository::RepositorySettings;
 use crate::crypto::x25519::Identity;
 use crate::health::record::Records;
 use crate::repo::config::ConfigError;
+use crate::repo::config::site::{Site, recognise};
 use crate::sys::child::Ending;
 use crate::sys::command::Input;
 use crate::sys::file::{atomic_write, create_private, create_private_dir};
@@ -145,21 +146,23 @@ fn repository_steps(url: &str, key: Option<&OwnKey>, context: &Context) -> Resul
 
 fn has_repository(url: &str, context: &Context) -> Result<bool, Failure> {
     let choice = context.other_repository(url, &OtherKeys::default())?;
-    let found = opening::in_use(context, &choice).and_then(|(client, config)| {
-        let is_empty = |folder: &str| client.list(folder).is_ok_and(|objects| objects.is_empty());
-        match config {
-            // An interrupted `init` has left key slots and nothing else, and can be repeated.
-            Err(ConfigError::Missing { .. })
-                if ["snapshots/", "index/", "packs/"].into_iter().all(is_empty) =>
-            {
-                Ok(false)
-            }
-            config => Ok(config.map(|_| true)?),
+    let (client, config) = match opening::in_use(context, &choice) {
+        Err(failure) if failure.kind() == ErrorKind::NoRepository => return Ok(false),
+        found => found?,
+    };
+    match config {
+        Ok(_) => Ok(true),
+        Err(error @ (ConfigError::Foreign { .. } | ConfigError::Occupied { .. })) => {
+            Err(Failure::of(ErrorKind::Usage, &error))
         }
-    });
-    match found {
-        Err(failure) if failure.kind() == ErrorKind::NoRepository => Ok(false),
-        found => found,
+        Err(error) if error.kind() == ErrorKind::NoRepository => Ok(false),
+        // An interrupted `init` can be repeated.
+        Err(ConfigError::Missing { .. })
+            if matches!(recognise(&client, &**client.store())?, Site::Unfinished { .. }) =>
+        {
+            Ok(false)
+        }
+        Err(error) => Err(error.into()),
     }
 }
 

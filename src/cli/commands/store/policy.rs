@@ -81,6 +81,7 @@ fn policy(role: Role, host: &str, place: &Place<'_>, lock: Option<LockPolicy>) -
                 "decisions/*",
                 "evidence/*",
                 "probe/*",
+                "aside/*",
             ];
             statements.push(maker.create("Add", &created));
             let deleted =
@@ -94,7 +95,8 @@ fn policy(role: Role, host: &str, place: &Place<'_>, lock: Option<LockPolicy>) -
             // Only needed if packs are in an archive class.
             statements.push(maker.allow("WarmUp", &["s3:RestoreObject"], &["packs/*"]));
             statements.push(maker.create("AddKeys", &["config", "keys/*", "evidence/*", "runbooks/*"]));
-            statements.push(maker.allow("RemoveKeys", &["s3:DeleteObject"], &["keys/*"]));
+            statements.push(maker.create("KeepAside", &["aside/*"]));
+            statements.push(maker.allow("RemoveKeys", &["s3:DeleteObject"], &["keys/*", "aside/keys/*"]));
             // Needed to record that a removed key's signatures are invalid, and to republish verified packs.
             statements.push(maker.create("Vouch", &["epochs/*", "index/*", "sessions/*"]));
             statements.push(maker.allow("EndSessions", &["s3:DeleteObject"], &["sessions/*"]));

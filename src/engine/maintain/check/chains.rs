@@ -12,24 +12,14 @@ use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::{Findings, NO_LOSS};
-use crate::maintain::check::segments::{Published, SEGMENT_ADVICE, Sessions};
+use crate::maintain::check::segments::{Published, Sessions};
 use crate::repo::chain;
 use crate::repo::damage::KnownDamage;
 use crate::repo::layout::host_for_key;
+use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::{self, Snapshot, SnapshotError, snapshot_key};
 use crate::repo::visible::{Visibility, describe_revoked};
 use crate::text::format;
-
-const DAMAGED_ADVICE: &str = "restore the object from another copy of the repository if there is one; \
-                              the files may still be in the packs, and other snapshots are not affected";
-const CHAIN_ADVICE: &str = "if nobody removed it on purpose, find out who can delete or replace objects \
-                            in the store, and restore the object from another copy";
-
-const NONE_ADVICE: &str = "if a backup has ever finished, put `snapshots/` back from another copy; \
-                           otherwise run `lifeboat backup` again";
-const HEAD_ADVICE: &str = "an older state of the repository may have been put in its place: find out who \
-                           can do that; if you removed the snapshot on purpose, accept that with \
-                           `--accept` and the object's name";
 
 /// A snapshot with the hash of its object.
 struct Link {
@@ -70,7 +60,7 @@ pub fn check_snapshots(
             Err(error) => {
                 findings.counts.snapshots += 1;
                 let what = chain(&error);
-                let finding = findings.damage("snapshot-damaged", key, what, DAMAGED_ADVICE);
+                let finding = findings.damage("snapshot-damaged", key, what, Remedy::forget(entry.id));
                 findings.loses_snapshot(finding, &entry.id.to_string());
                 damaged_hosts.insert(entry.host);
             }
@@ -78,7 +68,12 @@ pub fn check_snapshots(
     }
     for id in missing {
         let what = "the snapshot is protected, or existed at the last prune, and lifeboat has not deleted it";
-        let finding = findings.damage("snapshot-missing", format!("snapshot {id}"), what, CHAIN_ADVICE);
+        let finding = findings.damage(
+            "snapshot-missing",
+            format!("snapshot {id}"),
+            what,
+            Remedy::accept(id.to_string()),
+        );
         findings.loses_snapshot(finding, &id.to_string());
     }
     for (host, links) in &hosts {
@@ -89,7 +84,7 @@ pub fn check_snapshots(
     let is_idle = findings.counts.sessions == 0 && visibility.epoch.doomed.is_none();
     if hosts.is_empty() && damaged_hosts.is_empty() && is_idle && !published.described.is_empty() {
         let what = "the repository has data, but no snapshot";
-        let finding = findings.damage("no-snapshot", "snapshots/", what, NONE_ADVICE);
+        let finding = findings.damage("no-snapshot", "snapshots/", what, Remedy::Backup);
         findings.explain(finding, "nothing can be restored");
     }
     check_lone_sessions(&published.sessions, &hosts, findings);
@@ -127,7 +122,7 @@ fn check_segments_of(snapshot: &Snapshot, sessions: &Sessions, key: &str, findin
     } else {
         format!("{} of its {} segments are readable", links.len(), snapshot.segments)
     };
-    findings.damage("snapshot-segments", key, what, SEGMENT_ADVICE);
+    findings.damage("snapshot-segments", key, what, Remedy::Repair);
 }
 
 /// Finds snapshots whose predecessor is lost. `links` holds all stored snapshots of one host.
@@ -168,7 +163,7 @@ fn check_chain(
         let what = format!("the preceding snapshot of host {host} is gone or was replaced");
         let more =
             lost_since(known.accepted.get(&format!("chain-gap {key}")), &chain, visibility.epoch.settled);
-        let finding = findings.damage("chain-gap", key, what.clone(), CHAIN_ADVICE);
+        let finding = findings.damage("chain-gap", &key, what.clone(), Remedy::accept(&key));
         if more.is_empty() {
             findings.explain(finding, "the missing snapshot cannot be restored; the others can");
         } else {
@@ -245,7 +240,7 @@ fn check_heads(
         let next = links.iter().filter(|link| link.snapshot.previous == Some(head.hash));
         findings.successors.extend(next.map(|link| (key.clone(), snapshot_key(&host, &link.snapshot.id))));
         let what = "this machine's latest snapshot is gone or was replaced, or was missing during a prune";
-        let finding = findings.damage("chain-head", key, what, HEAD_ADVICE);
+        let finding = findings.damage("chain-head", &key, what, Remedy::accept(&key));
         findings.loses_snapshot(finding, &head.id.to_string());
     }
 }

@@ -39,6 +39,8 @@ pub enum ReadData {
     #[default]
     None,
     All,
+    /// The packs that were found damaged before, which may have been put back since.
+    Damaged,
     /// The `n`th of `m` parts, counted from 1: after `m` runs, every pack has been read.
     Subset {
         n: u32,
@@ -62,6 +64,10 @@ pub struct CheckOptions {
     pub until: Option<Instant>,
     /// Only read packs: a separate run does the remaining checks once for all shards.
     pub is_shard: bool,
+    /// Read the evidence of runs and drills, even if not all packs are read.
+    pub reads_evidence: bool,
+    /// Replace no bad copies of packs beforehand.
+    pub is_dry_run: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -91,8 +97,17 @@ pub fn check(context: &Context<'_>, options: &CheckOptions) -> Result<CheckRepor
         let loaded = context.repository.repository().clone().load_index();
         loaded.map_err(|error| CheckError::Reload(Box::new(error)))
     };
+    if let Err(error) = context.repository.repository().keyring().need_newest() {
+        // To this key, all that was sealed since the last rotation would look damaged.
+        let mut findings = Findings::default();
+        objects::check_objects(context, &mut findings)?;
+        findings.unchecked(format!("the index, snapshots and packs: {error}"));
+        findings.lacks_key = true;
+        return Ok(findings.finish(context.repository.damage().clone(), Readings::default()));
+    }
     let mut progress = Progress::default();
-    let mut reloaded = objects::rescue_misfits(context)?.then(reload).transpose()?;
+    let is_rescued = !options.is_dry_run && objects::rescue_misfits(context)?;
+    let mut reloaded = is_rescued.then(reload).transpose()?;
     loop {
         let repository = reloaded.as_ref().unwrap_or(context.repository);
         if let Some(report) = check_once(&Context { repository, ..*context }, options, &mut progress)? {
@@ -121,6 +136,10 @@ fn check_once(
     verified.retain(|pack| listing.packs.contains_key(pack));
     let snapshots = match context.repository.identities(ChunkKind::Meta) {
         _ if options.is_shard => None,
+        Ok(_) if listing.is_epoch_lost => {
+            findings.unchecked("snapshots and trees: the record of which ones count is lost".into());
+            None
+        }
         Ok(_) => {
             context.monitor.event(Event::Stage("checking snapshots"));
             Some(chains::check_snapshots(context, &published, &mut findings)?)
@@ -132,7 +151,8 @@ fn check_once(
         }
     };
     if !options.is_shard {
-        records::check_records(context, options.read_data == ReadData::All, &mut findings)?;
+        let reads_evidence = options.reads_evidence || options.read_data == ReadData::All;
+        records::check_records(context, reads_evidence, &mut findings)?;
     }
     let vanished = progress.vanished.len();
     let fresh =
@@ -168,6 +188,10 @@ fn check_once(
     )?;
     if let Some(used) = &used {
         findings.settle(known, used, lacks_index);
+    }
+    let client = context.repository.repository().client();
+    if let (Some(replicas), Some(away)) = (client.store().replicas(), client.away().first()) {
+        findings.await_replica(away, replicas.set().is_incomplete());
     }
     let mut known = damage.known(known, &listing.packs);
     snapshots.iter().for_each(|checked| findings.update(&mut known, checked));

@@ -19,11 +19,13 @@ use crate::pack::reader::{pack_key, pack_name};
 use crate::repo::copies::{has_copies, sound_directory};
 use crate::repo::epoch_store::{self, EpochError, Standing, standing};
 use crate::repo::record;
+use crate::repo::remedy::Remedy;
 use crate::repo::session::{SESSION_CONTEXT, SessionRecord, parse_session_key};
 use crate::repo::slots::companions::is_companion;
 use crate::repo::slots::name::SlotName;
 use crate::repo::snapshot;
 use crate::repo::spare;
+use crate::repo::visible::Visibility;
 use crate::repo::{epoch, layout};
 use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
@@ -41,6 +43,8 @@ pub struct Listing {
     pub segments: Vec<(SegmentName, u64)>,
     /// The state of garbage collection.
     pub standing: Standing,
+    /// True if that state is lost, so that nobody can tell which snapshots count.
+    pub is_epoch_lost: bool,
 }
 
 /// Lists all objects, and checks those that are not packs, segments or snapshots.
@@ -73,11 +77,10 @@ pub fn check_objects(context: &Context<'_>, findings: &mut Findings) -> Result<L
     }
     spares::check_spares(context, &listed, findings)?;
     if findings.counts.slots == 0 {
-        let advice = "the key slots were deleted: `lifeboat key add` makes new ones while a slot is still \
-                      open somewhere, or use the exported key";
-        findings.damage("no-slot", "keys/", "there is no key slot: nobody can open the repository", advice);
+        let what = "there is no key slot: nobody can open the repository";
+        findings.damage("no-slot", "keys/", what, Remedy::AddKey);
     }
-    listing.standing = check_epoch(context, findings)?;
+    check_epoch(context, &mut listing, findings);
     findings.counts.packs = listing.packs.len() as u64;
     findings.counts.segments = listing.segments.len() as u64;
     Ok(listing)
@@ -108,7 +111,7 @@ fn is_known(key: &str) -> bool {
         || snapshot::parse_key(key).is_some()
         || is_companion(key)
         || spare::original_of(key).is_some()
-        || [epoch::PREFIX, layout::DECISIONS_PREFIX, "evidence/", "runbooks/"]
+        || [epoch::PREFIX, layout::DECISIONS_PREFIX, layout::ASIDE_PREFIX, "evidence/", "runbooks/"]
             .iter()
             .any(|prefix| key.starts_with(prefix))
 }
@@ -135,7 +138,11 @@ fn check_session(
         // The session has ended since the listing.
         Err(StoreError::NotFound { .. }) => return Ok(()),
         Err(error @ (StoreError::TooLarge { .. } | StoreError::ShortRead { .. })) => {
-            findings.damage("session-damaged", key, error.to_string(), SESSION_ADVICE);
+            findings.useless("session-damaged", key, error.to_string());
+            return Ok(());
+        }
+        Err(error @ (StoreError::Denied { .. } | StoreError::Cold { .. })) => {
+            findings.unchecked(chain(&error));
             return Ok(());
         }
         Err(error) => return Err(error.into()),
@@ -160,33 +167,36 @@ fn check_session(
         }
     };
     if let Some(what) = what {
-        let id = findings.damage("session-damaged", key, what, SESSION_ADVICE);
+        let id = findings.useless("session-damaged", key, what);
         findings.explain(id, NO_LOSS);
     }
     Ok(())
 }
 
-const SESSION_ADVICE: &str = "wait until no backup runs, then delete the object";
-
-fn check_epoch(context: &Context<'_>, findings: &mut Findings) -> Result<Standing, CheckError> {
+fn check_epoch(context: &Context<'_>, listing: &mut Listing, findings: &mut Findings) {
     let repository = context.repository.repository();
     let known = if context.is_past { 0 } else { epoch_store::seen(&repository.history_dir()) };
     let unless_older = |standing: Standing| match standing.epoch.number {
         found if found < known => Err(EpochError::RolledBack { known, found }),
         _ => Ok(standing),
     };
-    match standing(repository.client(), repository.keyring()).and_then(unless_older) {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let read = Visibility::read_collected(client, keyring).and_then(|_| standing(client, keyring));
+    match read.and_then(unless_older) {
         Ok(standing) => {
             findings.counts.condemned_packs = standing.excluded.len() as u64;
-            return Ok(standing);
+            listing.standing = standing;
         }
-        Err(error) if error.kind() == crate::base::error_kind::ErrorKind::Damage => {
-            let advice = "`lifeboat prune`, and perhaps backups, refuse to run until it is repaired";
-            findings.damage("epoch-damaged", epoch::PREFIX, error.to_string(), advice);
+        Err(error @ EpochError::RolledBack { .. }) => {
+            let remedy = Remedy::TrustStore { fingerprint: repository.config().fingerprint().to_string() };
+            findings.damage("epoch-damaged", epoch::PREFIX, error.to_string(), remedy);
+        }
+        Err(error) if error.is_loss() => {
+            listing.is_epoch_lost = true;
+            findings.damage("epoch-damaged", epoch::PREFIX, error.to_string(), Remedy::RestartEpochs);
         }
         Err(error) => findings.unchecked(format!("{}: {}", epoch::PREFIX, chain(&error))),
     }
-    Ok(Standing::default())
 }
 
 /// Compares the packs in the index with those in the store.
@@ -206,8 +216,7 @@ pub fn check_packs(context: &Context<'_>, listing: &Listing, findings: &mut Find
             None if is_collected(&pack.name) => continue,
             None => ("pack-missing", "it is not in the store".to_owned()),
         };
-        let advice = if code == "pack-size" { SIZE_ADVICE } else { PACK_ADVICE };
-        let id = findings.damage(code, pack_key(&pack.name), what, advice);
+        let id = findings.damage(code, pack_key(&pack.name), what, Remedy::Repair);
         damage.pack(pack.name, id);
     }
 }
@@ -239,11 +248,11 @@ pub fn check_strays(
         );
         let what = format!("{count} in no segment of the index");
         let reindexed = if may_reindex { reindex(context, &needed)? } else { 0 };
-        let advice = if reindexed == needed.len() { "" } else { NEEDED_ADVICE };
-        let id = findings.damage("pack-unindexed", "packs/", what, advice);
+        let remedy = if reindexed == needed.len() { Remedy::None } else { Remedy::Repair };
+        let id = findings.damage("pack-unindexed", "packs/", what, remedy);
         let text = match reindexed {
             reindexed if may_reindex && reindexed < needed.len() => {
-                format!("{} of them could not be verified; see `lifeboat repair`", needed.len() - reindexed)
+                format!("{} of them could not be verified", needed.len() - reindexed)
             }
             0 => "nothing is lost, but restores must search the packs themselves, which takes longer"
                 .to_owned(),
@@ -263,11 +272,4 @@ pub fn check_strays(
     Ok(!needed.is_empty())
 }
 
-pub const PACK_ADVICE: &str = "restore the object from another copy of the repository if there is one; \
-                               otherwise run `lifeboat backup` with the same sources, which stores again \
-                               what still exists";
-const SIZE_ADVICE: &str = "restore the object from another copy of the repository if there is one; otherwise \
-                           run `lifeboat repair`, which keeps what is intact, and then `lifeboat backup`";
 const STRAY_ADVICE: &str = "interrupted and running backups leave such packs";
-const NEEDED_ADVICE: &str = "`lifeboat check --read-data` verifies them and adds them to the index \
-                             again, if the repository can be written";

@@ -20,7 +20,7 @@ use crate::crypto::x25519::Identity;
 use crate::index::rows::{Location, PackRow};
 use crate::maintain::budget::Budget;
 use crate::maintain::check::error::CheckError;
-use crate::maintain::check::objects::{Listing, PACK_ADVICE};
+use crate::maintain::check::objects::Listing;
 use crate::maintain::check::places::Damage;
 use crate::maintain::check::report::Findings;
 use crate::maintain::check::rows::{self, Difference, Sums};
@@ -29,6 +29,7 @@ use crate::maintain::check::{CheckOptions, Context, ReadData, selection};
 use crate::pack::directory::{Block, Directory, TRAILER_BYTES, Trailer};
 use crate::pack::reader::pack_key;
 use crate::repo::damage::{WHOLE, part_of_block, part_of_chunk};
+use crate::repo::remedy::Remedy;
 use crate::repo::verified::VerifiedPacks;
 use crate::store::archive::Warmth;
 use crate::store::error::StoreError;
@@ -107,6 +108,12 @@ pub fn read_packs(
     context.monitor.event(Event::Stage("reading packs"));
     let mut chosen = selection::choose(context, options, listing, verified);
     chosen.retain(|pack| damage.of_pack(&pack.name).is_none());
+    if options.read_data == ReadData::Damaged {
+        chosen.retain(|pack| context.repository.damage().packs.contains_key(&pack.name));
+        if chosen.is_empty() {
+            return Ok(VerifiedPacks::default());
+        }
+    }
     let vouching = VerifiedList::new(context);
     for (kind, what) in [(ChunkKind::Data, "contents of files"), (ChunkKind::Meta, "packs of trees")] {
         if let Err(error) = context.repository.identities(kind) {
@@ -186,7 +193,7 @@ pub fn recall(context: &Context<'_>, listing: &Listing, findings: &mut Findings,
             continue;
         }
         let what = "it was found damaged earlier, and was not read this time";
-        let id = findings.damage("pack-damaged", pack_key(pack), what, PACK_ADVICE);
+        let id = findings.damage("pack-damaged", pack_key(pack), what, Remedy::Repair);
         findings.concerns(id, bad.parts());
         damage.recall(*pack, bad, id);
     }
@@ -240,24 +247,24 @@ fn take(context: &Context<'_>, read: Read, findings: &mut Findings, damage: &mut
         match fault {
             Fault::Cold => findings.unchecked(format!("{key}: it was moved to cold storage")),
             Fault::Whole(code, what) => {
-                let id = findings.damage(code, key.clone(), what, PACK_ADVICE);
+                let id = findings.damage(code, key.clone(), what, Remedy::Repair);
                 findings.concerns(id, [WHOLE.to_owned()]);
                 damage.pack(read.pack, id);
             }
             Fault::Part(code, what) => {
-                let id = findings.damage(code, key.clone(), what, PACK_ADVICE);
+                let id = findings.damage(code, key.clone(), what, Remedy::Repair);
                 findings.concerns(id, blocks.iter().cloned());
             }
             Fault::Block(offset, what) => {
                 let what = format!("its block at {offset} is damaged: {what}");
-                let id = findings.damage("block-damaged", key.clone(), what, PACK_ADVICE);
+                let id = findings.damage("block-damaged", key.clone(), what, Remedy::Repair);
                 findings.concerns(id, [part_of_block(offset)]);
                 damage.block(read.pack, offset, id);
             }
             Fault::Chunk(chunk) => {
                 let id = *of_chunks.get_or_insert_with(|| {
                     let what = "it has chunks that do not match their ids";
-                    findings.damage("chunk-mismatch", key.clone(), what, PACK_ADVICE)
+                    findings.damage("chunk-mismatch", key.clone(), what, Remedy::Repair)
                 });
                 findings.concerns(id, [part_of_chunk(&chunk)]);
                 damage.chunk(read.pack, chunk, id);
@@ -269,8 +276,8 @@ fn take(context: &Context<'_>, read: Read, findings: &mut Findings, damage: &mut
                         "the index lacks {} of this pack",
                         format::counted(missing, "chunk", "chunks")
                     );
-                    let advice = "run `lifeboat repair`, which rebuilds the index from the packs";
-                    findings.damage("index-differs", key.clone(), what, advice)
+                    // This check has published the pack again, so the next one finds all its chunks.
+                    findings.damage("index-differs", key.clone(), what, Remedy::ReadData)
                 } else {
                     let what = format!(
                         "the index lists {} that this pack lacks, or stores at another position",

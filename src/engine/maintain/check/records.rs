@@ -10,14 +10,15 @@ use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
 use crate::repo::evidence::{self, EVIDENCE_PREFIX, EvidenceError, RUNBOOKS_PREFIX};
 use crate::repo::noted;
+use crate::repo::remedy::Remedy;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::sys::parallel;
 
 /// Number of concurrent reads: on a remote store each record costs a round trip.
 const READERS: usize = 16;
-const ADVICE: &str = "put the object back from another copy of the repository, or write the file into the \
-     repository again; if it is not needed, use `--accept` with the object's name";
+/// What checks have noted for each other, and the next one finds out again.
+const NOTES_PREFIX: &str = "evidence/checks/";
 
 /// Reads and verifies all runbooks and, if `reads_evidence`, every other record.
 pub fn check_records(
@@ -56,8 +57,10 @@ pub fn check_records(
             // A key without the required role, or a record deleted since the listing, is not damage.
             error => error.kind() == ErrorKind::Damage,
         };
-        if is_damage {
-            findings.damage("record-damaged", key.as_str(), what, ADVICE);
+        if is_damage && key.as_str().starts_with(NOTES_PREFIX) {
+            findings.useless("record-damaged", key.as_str(), what);
+        } else if is_damage {
+            findings.damage("record-damaged", key.as_str(), what, Remedy::accept(key.as_str()));
         }
     }
     Ok(())
@@ -70,7 +73,7 @@ fn check_noted(history_dir: &Path, published: &BTreeSet<&str>, findings: &mut Fi
             "record-missing",
             key.as_str(),
             "this machine saw the record earlier, but it is gone",
-            ADVICE,
+            Remedy::accept(key),
         );
     }
     // Best effort: at worst, a later loss of these records goes unnoticed.

@@ -9,6 +9,7 @@ use crate::base::ids::{PackName, SnapshotId};
 use crate::base::time::Timestamp;
 use crate::pack::reader::pack_name;
 use crate::repo::damage::KnownDamage;
+use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::verified::VerifiedPacks;
 use crate::text::format;
@@ -16,6 +17,7 @@ use crate::text::format;
 pub const CHECK_SCHEMA: &str = "lifeboat.check/1";
 /// Consequence text for a harmless finding. Says "by this" because other findings may involve losses.
 pub const NO_LOSS: &str = "nothing is lost by this";
+const UNPROVEN: &str = "too few replicas have answered to tell whether anything is lost";
 /// Maximum snapshots and paths listed per finding; the rest are only counted.
 const NAMED_MAX: usize = 20;
 /// Maximum lost files listed; the rest are only counted.
@@ -55,7 +57,12 @@ pub struct Finding {
     pub object: String,
     pub what: String,
     pub consequence: Consequence,
+    /// The remedy in words, or what else is worth knowing if there is none.
     pub advice: String,
+    pub remedy: Remedy,
+    /// True if the object is damaged and nothing needs it, so that `repair` sets it aside.
+    #[serde(skip)]
+    pub is_useless: bool,
     /// The damaged parts of the object, if `what` does not identify them. Accepting the finding covers only
     /// these parts, not later damage to the same object.
     #[serde(skip)]
@@ -66,6 +73,18 @@ pub struct Finding {
 }
 
 impl Finding {
+    fn prescribe(&mut self, remedy: Remedy) {
+        (self.advice, self.remedy) = (remedy.advice(None), remedy);
+    }
+
+    /// True if the finding rests on an object that is not there.
+    fn is_of_absence(&self) -> bool {
+        self.code.ends_with("-missing")
+            || ["chain-gap", "chain-head", "segment-chain", "snapshot-segments", "pack-unindexed"]
+                .contains(&self.code)
+            || ["no-slot", "no-snapshot", "slot-removed"].contains(&self.code)
+    }
+
     /// The key under which an acceptance is stored. Codes that can describe the same pack damage share a key.
     fn key(&self) -> String {
         let code = match self.code {
@@ -162,8 +181,10 @@ impl CheckReport {
     pub fn accept(&mut self, object: &str) -> bool {
         let mut is_any = false;
         let follows = |key: &String| self.successors.iter().any(|(lost, next)| lost == object && next == key);
-        let is_meant =
-            |one: &&Finding| one.object == object || one.code == "chain-gap" && follows(&one.object);
+        let remedy = Remedy::accept(object);
+        let is_meant = |one: &&Finding| {
+            one.object == object || one.remedy == remedy || one.code == "chain-gap" && follows(&one.object)
+        };
         for finding in self.findings.iter().filter(is_meant) {
             let parts = self.known.accepted.entry(finding.key()).or_default();
             parts.extend(finding.extent());
@@ -183,6 +204,12 @@ impl CheckReport {
             }
             finding.severity = Severity::Accepted;
         }
+    }
+
+    /// What to do first about the findings that nobody has accepted.
+    pub fn remedy(&self) -> Remedy {
+        let open = self.findings.iter().filter(|one| one.severity != Severity::Accepted);
+        Remedy::first(open.map(|one| one.remedy.clone()))
     }
 
     /// True if all damage was found by reading pack contents, in this run or an earlier one.
@@ -254,12 +281,22 @@ impl Findings {
         code: &'static str,
         object: impl Into<String>,
         what: impl Into<String>,
-        advice: &str,
+        remedy: Remedy,
     ) -> FindingId {
         self.damage_count += 1;
-        self.add(Severity::Damage, code, object.into(), what.into(), advice)
+        self.add(Severity::Damage, code, object.into(), what.into(), remedy.advice(None), remedy)
     }
 
+    /// Reports a damaged object that nothing needs.
+    pub fn useless(&mut self, code: &'static str, object: &str, what: String) -> FindingId {
+        let id = self.damage(code, object, what, Remedy::Repair);
+        if let Some(finding) = self.list.get_mut(id as usize).filter(|finding| finding.object == object) {
+            finding.is_useless = true;
+        }
+        id
+    }
+
+    /// Reports something that is worth knowing, and needs no remedy.
     pub fn warning(
         &mut self,
         code: &'static str,
@@ -268,7 +305,7 @@ impl Findings {
         advice: &str,
     ) -> FindingId {
         self.warning_count += 1;
-        self.add(Severity::Warning, code, object.into(), what.into(), advice)
+        self.add(Severity::Warning, code, object.into(), what.into(), advice.into(), Remedy::None)
     }
 
     fn add(
@@ -277,16 +314,27 @@ impl Findings {
         code: &'static str,
         object: String,
         what: String,
-        advice: &str,
+        advice: String,
+        remedy: Remedy,
     ) -> FindingId {
         if self.list.len() >= FINDINGS_MAX {
             // Past the limit, a finding is only counted; its consequences go to the last listed finding.
             return FINDINGS_MAX as u32 - 1;
         }
         let consequence = Consequence::default();
-        let advice = advice.to_owned();
         let (parts, witnesses) = (BTreeSet::new(), BTreeSet::new());
-        self.list.push(Finding { severity, code, object, what, consequence, advice, parts, witnesses });
+        self.list.push(Finding {
+            severity,
+            code,
+            object,
+            what,
+            consequence,
+            advice,
+            remedy,
+            is_useless: false,
+            parts,
+            witnesses,
+        });
         self.last_snapshot.push(None);
         self.list.len() as u32 - 1
     }
@@ -401,10 +449,35 @@ impl Findings {
             if finding.severity == Severity::Damage && is_over && costs == 0 {
                 finding.severity = Severity::Warning;
                 consequence.text = if costly.contains(&finding.object) { "" } else { NO_LOSS }.into();
-                finding.advice.clear();
+                // `prune` refuses a segment that it cannot read, even if nothing needs it.
+                if !finding.is_useless {
+                    finding.prescribe(Remedy::None);
+                }
                 self.damage_count -= 1;
                 self.warning_count += 1;
             }
+        }
+    }
+
+    /// Allows for `replica`, which is away: it may have what the others lack, so nothing is given up before
+    /// it is back. If `is_unsure`, too few replicas have answered to call anything missing.
+    pub fn await_replica(&mut self, replica: &str, is_unsure: bool) {
+        for finding in self.list.iter_mut().filter(|finding| finding.severity == Severity::Damage) {
+            let is_unproven = is_unsure && finding.is_of_absence();
+            if is_unproven || finding.remedy.needs_decision() {
+                finding.prescribe(Remedy::Sync { replica: Some(replica.into()) });
+            }
+            if is_unproven {
+                finding.severity = Severity::Warning;
+                finding.consequence = Consequence { text: UNPROVEN.into(), ..Consequence::default() };
+                self.damage_count -= 1;
+                self.warning_count += 1;
+            }
+        }
+        if self.damage_count == 0 && is_unsure {
+            (self.lost_file_count, self.lost_directory_count) = (0, 0);
+            self.lost_files.clear();
+            self.lost_snapshots.clear();
         }
     }
 

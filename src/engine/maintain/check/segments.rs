@@ -14,11 +14,10 @@ use crate::maintain::check::error::CheckError;
 use crate::maintain::check::objects::Listing;
 use crate::maintain::check::report::Findings;
 use crate::repo::publisher::verify_segment;
+use crate::repo::remedy::Remedy;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::refetch::{Unread, with_refetch};
-
-pub const SEGMENT_ADVICE: &str = "run `lifeboat repair`, which rebuilds the index from the packs";
 
 #[derive(Clone, Debug)]
 pub struct Link {
@@ -91,7 +90,7 @@ fn read_segment(
 ) -> Result<Option<(Segment, ObjectHash)>, CheckError> {
     let repository = context.repository.repository();
     let mut damaged = |what: String| {
-        let id = findings.damage("segment-damaged", key, what, SEGMENT_ADVICE);
+        let id = findings.useless("segment-damaged", key, what);
         findings.explain(id, "packs that only this segment describes must be searched one by one");
     };
     let object_key = Key::new(key)?;
@@ -145,7 +144,7 @@ fn compare_with_cache(
     }
     if impossible > 0 {
         let what = format!("{impossible} of its rows contradict each other");
-        findings.damage("segment-damaged", key, what, SEGMENT_ADVICE);
+        findings.damage("segment-damaged", key, what, Remedy::Repair);
     }
     Ok(is_right)
 }
@@ -161,11 +160,11 @@ fn check_chain(links: &[Link], findings: &mut Findings) {
             } else {
                 format!("the segments {} to {} of its session are missing", expected.0, link.number - 1)
             };
-            let id = findings.damage("segment-chain", key, what, SEGMENT_ADVICE);
+            let id = findings.damage("segment-chain", key, what, Remedy::Repair);
             findings.explain(id, "packs that only these segments described must be searched one by one");
         } else if link.previous != expected.1 {
             let what = "it does not follow the preceding segment of its session";
-            findings.damage("segment-chain", key, what, SEGMENT_ADVICE);
+            findings.damage("segment-chain", key, what, Remedy::Repair);
         }
         expected = (link.number.saturating_add(1), Some(link.hash));
     }

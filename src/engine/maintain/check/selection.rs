@@ -87,7 +87,7 @@ fn is_selected(select: ReadData, name: &PackName) -> bool {
     };
     match select {
         ReadData::None => false,
-        ReadData::All => true,
+        ReadData::All | ReadData::Damaged => true,
         ReadData::Subset { n, m } => number(0) % u64::from(m.max(1)) == u64::from(n.saturating_sub(1)),
         ReadData::Percent { percent, seed } => (number(seed) as f64) < percent / 100.0 * u64::MAX as f64,
     }

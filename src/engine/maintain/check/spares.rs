@@ -1,83 +1,57 @@
-//! Compares the small objects that everything else depends on with their spare copies. Otherwise a damaged
-//! key slot would go unnoticed until the day its owner needs it.
-
-use std::collections::BTreeSet;
+//! Reports on the small objects that everything else depends on, and on their spare copies. Otherwise a
+//! damaged key slot would go unnoticed until the day its owner needs it.
 
 use crate::base::error_kind::chain;
 use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
-use crate::repo::copies::compare_spare;
+use crate::maintain::pairs::{self, Loss, State};
+use crate::repo::epoch;
 use crate::repo::layout::{self, CONFIG_KEY};
-use crate::repo::leftovers::leftovers;
+use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::SnapshotError;
-use crate::repo::spare::{self, Pair, spare_key};
-use crate::repo::{epoch, epoch_store, slots};
+use crate::repo::spare::{Pair, spare_key};
 use crate::store::ObjectMeta;
-use crate::store::key::Key;
-use crate::sys::parallel;
 use crate::text::format;
-
-/// Number of concurrent comparisons: on a remote store each object costs a round trip.
-const READERS: usize = 16;
-const REPAIR_ADVICE: &str = "run `lifeboat repair`, which writes it again from the intact copy";
-const LOST_ADVICE: &str = "put the object back from another copy of the repository; `lifeboat man disaster` \
-                           says what can be done without one";
-
-const REMOVED_WHAT: &str = "this key slot was deleted and opens nothing, but its spare copy is left";
-const REMOVED_ADVICE: &str = "run `lifeboat repair`, which deletes that too; if the slot was lost, \
-                              `lifeboat key add` makes a new one";
 
 pub fn check_spares(
     context: &Context<'_>,
     listed: &[ObjectMeta],
     findings: &mut Findings,
 ) -> Result<(), CheckError> {
-    let repository = context.repository.repository();
-    let (client, keyring) = (repository.client(), repository.keyring());
-    let names = spare::doubled(listed.iter().map(|meta| meta.key.as_str()));
-    // Check the config even if it is not listed: every repository must have one.
-    let names = names.into_iter().filter(|name| *name != CONFIG_KEY).chain([CONFIG_KEY]);
-    let keys: Vec<Key> = names.map(Key::new).collect::<Result<_, _>>()?;
-    let compared = parallel::map(READERS, &keys, |key| compare_spare(client, keyring, key));
+    let judged = pairs::judge(context.repository.repository(), listed).map_err(SnapshotError::from)?;
     context.check()?;
-    let has_missing = compared.iter().any(|pair| matches!(pair, Ok(Pair::Missing(_))));
-    let needless = if has_missing {
-        leftovers(repository, listed).map_err(SnapshotError::from)?
-    } else {
-        BTreeSet::new()
-    };
     let (mut alone, mut unread) = (0, Vec::new());
-    for (key, pair) in keys.iter().zip(compared) {
-        let name = key.as_str();
-        let (object, what, advice) = match pair {
-            Ok(Pair::Sound) => continue,
-            Ok(Pair::Alone(_)) => {
-                alone += 1;
-                continue;
+    for (key, state) in judged {
+        let (name, code) = (key.as_str(), code(key.as_str()));
+        match state {
+            State::Sound | State::Leftover => {}
+            State::Mendable(Pair::Alone(_)) => alone += 1,
+            State::Mendable(Pair::SpareDamaged(_)) => {
+                let what = "this spare copy is damaged; the object itself is intact";
+                findings.damage(code, spare_key(&key)?.as_str(), what, Remedy::Repair);
             }
-            Ok(Pair::Missing(_)) if needless.contains(name) => {
-                if slots::slot_name(name).is_some() {
-                    findings.warning("slot-removed", name, REMOVED_WHAT, REMOVED_ADVICE);
-                }
-                continue;
+            State::Mendable(Pair::Missing(_)) => {
+                findings.damage(code, name, "it is missing; its spare copy is used", Remedy::Repair);
             }
-            // A list and its spare copy are written at the same time, before any record names them.
-            Ok(Pair::Missing(_)) if is_unused_list(context, name) => continue,
-            Ok(Pair::Missing(_)) => (key.clone(), "it is missing; its spare copy is used", REPAIR_ADVICE),
-            Ok(Pair::Damaged(_)) => (key.clone(), "it is damaged; its spare copy is used", REPAIR_ADVICE),
-            Ok(Pair::SpareDamaged(_)) => {
-                (spare_key(key)?, "this spare copy is damaged; the object itself is intact", REPAIR_ADVICE)
+            State::Mendable(_) => {
+                findings.damage(code, name, "it is damaged; its spare copy is used", Remedy::Repair);
             }
-            // Deleted since the listing.
-            Ok(Pair::Lost) if is_gone(context, key)? => continue,
-            Ok(Pair::Lost) => (key.clone(), "it is damaged, and there is no intact copy", LOST_ADVICE),
-            Err(error) => {
-                unread.push(format!("{name}: {}", chain(&error)));
-                continue;
+            State::SlotGone(slot) => {
+                let what = "this key slot was deleted or lost, and opens nothing; its spare copy is left";
+                findings.damage("slot-removed", name, what, Remedy::RestoreSlot { slot });
             }
-        };
-        findings.damage(code(name), object.as_str(), what, advice);
+            State::Lost(loss) => {
+                let remedy = match loss {
+                    Loss::Config | Loss::Decision | Loss::Harmless => Remedy::Repair,
+                    Loss::Epoch => Remedy::RestartEpochs,
+                    Loss::Slot(slot) => Remedy::ReplaceKey { slot },
+                    Loss::Generations => Remedy::accept(name),
+                };
+                findings.damage(code, name, "it is damaged, and there is no intact copy", remedy);
+            }
+            State::Unread(error) => unread.push(format!("{name}: {}", chain(&error))),
+        }
     }
     // A writer is denied most of these objects for the same reason, so report only the first.
     if let Some(first) = unread.first() {
@@ -92,24 +66,6 @@ pub fn check_spares(
         findings.remark(format!("{count} no spare copy; `lifeboat repair` makes them"));
     }
     Ok(())
-}
-
-fn is_unused_list(context: &Context<'_>, key: &str) -> bool {
-    let repository = context.repository.repository();
-    let newest = || epoch_store::newest(repository.client(), repository.keyring()).ok();
-    let is_unused = |list| newest().is_some_and(|newest| newest.epoch.lists().all(|named| named != list));
-    epoch::ListName::parse_key(key).is_some_and(is_unused)
-}
-
-/// True if neither the object nor its copy exists any more. The config must always exist.
-fn is_gone(context: &Context<'_>, key: &Key) -> Result<bool, CheckError> {
-    let client = context.repository.repository().client();
-    let is_there = |key: &Key| match client.stat(key) {
-        Ok(_) => Ok(true),
-        Err(error) if error.is_not_found() => Ok(false),
-        Err(error) => Err(error),
-    };
-    Ok(key.as_str() != CONFIG_KEY && !is_there(key)? && !is_there(&spare_key(key)?)?)
 }
 
 fn code(key: &str) -> &'static str {

@@ -8,11 +8,10 @@ use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
 use crate::maintain::minority;
+use crate::repo::remedy::Remedy;
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
-
-const ADVICE: &str = "`lifeboat replica sync` copies it to the others";
 
 pub fn check_thin(context: &Context<'_>, findings: &mut Findings) -> Result<(), CheckError> {
     let repository = context.repository.repository();
@@ -29,7 +28,7 @@ pub fn check_thin(context: &Context<'_>, findings: &mut Findings) -> Result<(), 
         // List again, because a backup may still have been writing these objects.
         Ok(ruling) => ruling.needed.intersection(&thin_objects(client)?).for_each(|key| {
             let code = if key.starts_with("packs/") { "pack-thin" } else { "snapshot-thin" };
-            findings.damage(code, key, "too few replicas have it", ADVICE);
+            findings.damage(code, key, "too few replicas have it", Remedy::Sync { replica: None });
         }),
         Err(error) => findings.unchecked(format!("objects on too few replicas: {}", chain(&error))),
     }

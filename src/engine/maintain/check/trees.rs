@@ -10,21 +10,18 @@ use crate::base::monitor::Event;
 use crate::index::rows::Location;
 use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
-use crate::maintain::check::objects::PACK_ADVICE;
 use crate::maintain::check::places::{Damage, LostChunks};
 use crate::maintain::check::report::{FindingId, Findings};
 use crate::pack::reader::pack_key;
 use crate::repo::damage::{part_of_block, part_of_chunk};
 use crate::repo::lookup::show;
 use crate::repo::read::ReadError;
+use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::{Snapshot, snapshot_key};
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
 /// Maximum findings remembered per tree.
 const CAUSES_MAX: usize = 64;
-
-const TREE_ADVICE: &str = "its contents cannot be restored from this snapshot; an older one may have \
-                           them, and the next backup stores them again";
 
 type TreeKey = [u8; 16];
 
@@ -100,7 +97,8 @@ impl Walk<'_, '_> {
         let Some(root) = snapshot.root.read() else {
             // `snapshot::decode` rejects such a record, but it is reported here as well.
             let key = snapshot_key(&snapshot.host, &snapshot.id);
-            let finding = self.findings.damage("snapshot-damaged", key, "it has no root tree", TREE_ADVICE);
+            let finding =
+                self.findings.damage("snapshot-damaged", key, "it has no root tree", Remedy::Repair);
             self.findings.loses_snapshot(finding, &self.snapshot);
             return Ok(());
         };
@@ -191,7 +189,7 @@ impl Walk<'_, '_> {
         above: &mut Vec<FindingId>,
     ) -> Result<(), CheckError> {
         let object = format!("snapshot {} {}", self.snapshot, show(path));
-        let finding = self.findings.damage("tree-damaged", object, what, TREE_ADVICE);
+        let finding = self.findings.damage("tree-damaged", object, what, Remedy::Repair);
         self.lose_tree(key, path, finding, above);
         Ok(())
     }
@@ -260,7 +258,7 @@ impl Walk<'_, '_> {
         if !unknown_len && bytes != entry.content_bytes() {
             let object = format!("snapshot {} {}", self.snapshot, show(path));
             let what = format!("its chunks have {bytes} bytes instead of {}", entry.content_bytes());
-            let finding = self.findings.damage("file-length", object, what, TREE_ADVICE);
+            let finding = self.findings.damage("file-length", object, what, Remedy::Repair);
             push_cause(&mut of_file, finding);
         }
         if let Some(first) = of_file.first() {
@@ -296,7 +294,12 @@ impl Walk<'_, '_> {
     fn missing(&mut self, id: &ChunkId) -> FindingId {
         let findings = &mut *self.findings;
         let finding = *self.missing.get_or_insert_with(|| {
-            findings.damage("chunk-missing", "index/", "snapshots need chunks that no pack has", PACK_ADVICE)
+            findings.damage(
+                "chunk-missing",
+                "index/",
+                "snapshots need chunks that no pack has",
+                Remedy::Repair,
+            )
         });
         findings.concerns(finding, [part_of_chunk(id)]);
         finding
@@ -319,7 +322,7 @@ impl Walk<'_, '_> {
             (None, ReadError::Missing { id }) => self.missing(id),
             (None, error) => {
                 let object = self.snapshot.clone();
-                let finding = self.findings.damage("tree-damaged", object, chain(error), TREE_ADVICE);
+                let finding = self.findings.damage("tree-damaged", object, chain(error), Remedy::Repair);
                 self.findings.concerns(finding, list.ids.iter().map(part_of_chunk));
                 finding
             }
@@ -329,10 +332,9 @@ impl Walk<'_, '_> {
     /// Records that `list` cannot be read from `pack`, and returns the finding for that pack.
     fn finding_in(&mut self, pack: PackName, list: &ChunkList, error: &ReadError) -> FindingId {
         let findings = &mut *self.findings;
-        let finding = *self
-            .by_pack
-            .entry(pack)
-            .or_insert_with(|| findings.damage("pack-damaged", pack_key(&pack), chain(error), PACK_ADVICE));
+        let finding = *self.by_pack.entry(pack).or_insert_with(|| {
+            findings.damage("pack-damaged", pack_key(&pack), chain(error), Remedy::Repair)
+        });
         self.damage.note_flawed(pack);
         for id in &list.ids {
             let place = self.context.repository.locate(ChunkKind::Meta, id);

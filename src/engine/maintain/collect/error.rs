@@ -13,6 +13,7 @@ use crate::repo::forget::DecisionError;
 use crate::repo::keyring::KeyError;
 use crate::repo::open::OpenError;
 use crate::repo::read::ReadError;
+use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::SnapshotError;
 use crate::store::error::StoreError;
 
@@ -31,19 +32,11 @@ pub enum CollectError {
     Open(#[from] OpenError),
     #[error(transparent)]
     Snapshots(Box<SnapshotError>),
-    #[error(
-        "nothing is collected while snapshot {id} cannot be read: the data it needs is unknown; put it back \
-         from another copy, or abandon it with `lifeboat forget {id}`"
-    )]
+    #[error("nothing is collected while snapshot {id} cannot be read: the data it needs is unknown")]
     Snapshot { id: SnapshotId, source: Box<SnapshotError> },
-    #[error(
-        "nothing is collected while {key} cannot be read ({what}): it may undelete a snapshot; \
-         run `lifeboat repair`"
-    )]
+    #[error("nothing is collected while {key} cannot be read ({what}): it may undelete a snapshot")]
     Decision { key: String, what: String },
-    #[error(
-        "nothing is collected while segment {name} of the index cannot be read ({what}); run `lifeboat check`"
-    )]
+    #[error("nothing is collected while segment {name} of the index cannot be read ({what})")]
     Segment { name: SegmentName, what: String },
     #[error(
         "nothing is collected while the records of {count} or more snapshots are lost: their data may be \
@@ -52,10 +45,7 @@ pub enum CollectError {
     )]
     Lost { count: usize },
     /// Something that a snapshot needs cannot be read or found.
-    #[error(
-        "nothing is collected while {path} of snapshot {id} is damaged; run `lifeboat check` and \
-         `lifeboat repair`, and as a last resort `lifeboat repair --snapshots`"
-    )]
+    #[error("nothing is collected while {path} of snapshot {id} is damaged")]
     Damaged { id: SnapshotId, path: String, source: Box<ReadError> },
     #[error("nothing is collected while {path} of snapshot {id} cannot be read")]
     Unread { id: SnapshotId, path: String, source: Box<ReadError> },
@@ -67,14 +57,14 @@ pub enum CollectError {
     Away { away: String },
     #[error("nothing was collected, because a replica did not answer in time; run this again")]
     Late,
-    #[error("nothing is collected while too few replicas have {key}; run `lifeboat replica sync`")]
+    #[error("nothing is collected while too few replicas have {key}")]
     Thin { key: String },
     #[error("lifeboat cannot have written {key}: delete it, and find out who can write to the store")]
     Junk { key: String },
     #[error("a segment of the index cannot be written")]
     Merge(#[source] SegmentError),
     /// Contents to be repacked cannot be read.
-    #[error("a chunk cannot be repacked; run `lifeboat check`")]
+    #[error("a chunk cannot be repacked")]
     Repack(#[source] ReadError),
     #[error("a pack cannot be compressed")]
     Compress(#[source] CompressError),
@@ -89,7 +79,7 @@ pub enum CollectError {
         it there, or take over with `lifeboat prune --take-over` once that machine no longer does it"
     )]
     OtherMachine { machine: String },
-    #[error("an incomplete snapshot replaces one whose data may be back; run `lifeboat repair`")]
+    #[error("an incomplete snapshot replaces one whose data may be back")]
     Replaced,
     #[error("interrupted; the next run continues from here")]
     Interrupted,
@@ -99,6 +89,19 @@ impl CollectError {
     /// True if something is missing that may be there a moment later, or in a replica that is away.
     pub fn is_gap(&self) -> bool {
         self.kind() == ErrorKind::Damage || self.lacks_replicas()
+    }
+
+    /// What leads out of this refusal.
+    pub fn remedy(&self) -> Remedy {
+        match self {
+            CollectError::Thin { .. } => Remedy::Sync { replica: None },
+            CollectError::Replaced => Remedy::Repair,
+            CollectError::Junk { .. } => Remedy::None,
+            _ if self.kind() != ErrorKind::Damage => Remedy::None,
+            CollectError::Snapshot { id, .. } => Remedy::forget(*id),
+            CollectError::Repack(_) => Remedy::ReadData,
+            _ => Remedy::Repair,
+        }
     }
 
     fn lacks_replicas(&self) -> bool {

@@ -28,6 +28,7 @@ const FOLDERS: &[&str] = &[
     "evidence",
     "runbooks",
     "probe",
+    "aside",
 ];
 
 /// True if an object of this name belongs to a repository.

@@ -2,6 +2,7 @@
 
 use crate::base::error_kind::ErrorKind;
 use crate::repo::config::FORMAT_VERSION;
+use crate::repo::config::site::Program;
 use crate::store::error::StoreError;
 
 #[derive(Debug, thiserror::Error)]
@@ -9,6 +10,13 @@ pub enum ConfigError {
     /// The store contains no part of a repository.
     #[error("there is no repository at {location}; check the address, or create one with `lifeboat init`")]
     NoRepository { location: String },
+    #[error(
+        "{location} holds a repository of {program}, which lifeboat can neither read nor share a place with; \
+         nothing was changed; use {program} for it, and give lifeboat a place of its own"
+    )]
+    Foreign { location: String, program: Program },
+    #[error("there is no repository at {location}: its file `config` is not lifeboat's; check the address")]
+    Occupied { location: String },
     #[error("there is already a repository at {location}; nothing was changed")]
     Exists { location: String },
     /// There are objects of a repository, but no config.
@@ -78,7 +86,10 @@ impl From<StoreError> for ConfigError {
 impl ConfigError {
     pub fn kind(&self) -> ErrorKind {
         match self {
-            ConfigError::NoRepository { .. } | ConfigError::Deleted { .. } => ErrorKind::NoRepository,
+            ConfigError::NoRepository { .. }
+            | ConfigError::Deleted { .. }
+            | ConfigError::Foreign { .. }
+            | ConfigError::Occupied { .. } => ErrorKind::NoRepository,
             ConfigError::Missing { .. } | ConfigError::Damaged { .. } | ConfigError::Syntax { .. } => {
                 ErrorKind::Damage
             }

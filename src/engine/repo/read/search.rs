@@ -78,7 +78,7 @@ impl IndexedRepository {
             self.index().add_undescribed(&mut rows);
             self.repository().listener().warn(&format!(
                 "the index in the repository lacks {}, found by searching the store instead; run `lifeboat \
-                 check`",
+                 repair`",
                 format::counted(found.len() as u64, "pack", "packs")
             ));
         }

@@ -1,10 +1,10 @@
 //! Recognises, verifies and deletes the files that accompany key slots: certificates, rotated keys, removal
 //! records, and lists of key generations.
 
-use crate::repo::config::generations;
+use crate::repo::config::{Generation, generations};
 use crate::repo::keyring::Keyring;
-use crate::repo::layout::KEYS_PREFIX;
-use crate::repo::slots::certificates::{self, is_renewal};
+use crate::repo::layout::{ASIDE_PREFIX, KEYS_PREFIX};
+use crate::repo::slots::certificates::{self, is_renewal, renewal_key};
 use crate::repo::slots::name::SlotName;
 use crate::repo::slots::removal;
 use crate::repo::spare;
@@ -20,6 +20,14 @@ pub fn is_companion(key: &str) -> bool {
         || of_slot(certificates::SUFFIX)
         || of_slot(removal::SUFFIX)
         || is_renewal(key)
+}
+
+/// The slot that does not work without the object `key`: itself, its certificate, or its `newest` keys.
+pub fn needed_by<'a>(key: &'a str, newest: &Generation) -> Option<&'a str> {
+    let (slot, _) = key.strip_prefix(KEYS_PREFIX)?.rsplit_once('.')?;
+    let is_newest = renewal_key(slot, newest).is_ok_and(|renewal| renewal.as_str() == key);
+    let is_needed = key.ends_with(".age") || key.ends_with(certificates::SUFFIX) || is_newest;
+    is_needed.then_some(slot)
 }
 
 /// Whether `body` is valid for the object `key` below `keys/`; `None` if only its owner can verify it.
@@ -55,13 +63,21 @@ fn is_age_file(body: &[u8]) -> bool {
     end == 43 && rest.starts_with(b"-> ") && line.len() - end > AGE_PAYLOAD_MIN
 }
 
-/// Deletes the companion files of the removed slot `slot`.
+/// Deletes the companion files of the removed slot `slot`, and what `repair` has kept of it.
 pub(super) fn delete_companions(client: &Client, slot: &str) -> Result<(), StoreError> {
     let start = format!("{KEYS_PREFIX}{slot}.");
     let listed = client.list(KEYS_PREFIX)?;
     for key in spare::doubled(listed.iter().map(|meta| meta.key.as_str())) {
         if key.starts_with(&start) && !key.ends_with(removal::SUFFIX) {
             spare::delete(client, &Key::new(key)?)?;
+        }
+    }
+    // A slot with a few wrong bytes may still be opened. Credentials that could not keep it cannot delete it.
+    let start = format!("{ASIDE_PREFIX}{start}");
+    for meta in client.list(&format!("{ASIDE_PREFIX}{KEYS_PREFIX}"))? {
+        match meta.key.as_str().starts_with(&start).then(|| client.delete(&meta.key)) {
+            Some(Err(StoreError::Denied { .. })) | None => {}
+            Some(deleted) => deleted?,
         }
     }
     Ok(())

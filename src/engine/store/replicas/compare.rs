@@ -227,7 +227,14 @@ impl Set {
                 match self.copy(*at, key, limits::PACK_MAX_BYTES).await {
                     Ok(body) => hashes.push((*at, *blake3::hash(&body).as_bytes())),
                     Err(StoreError::Cold { .. }) => compared.replicas[*at].cold += 1,
-                    Err(_) => compared.replicas[*at].unreadable.push(key.to_string()),
+                    Err(error) if error.is_of_one_object() && !matches!(error, StoreError::Denied { .. }) => {
+                        compared.replicas[*at].unreadable.push(key.to_string());
+                    }
+                    // A copy that cannot be reached is not known to be wrong.
+                    Err(error) => {
+                        compared.replicas[*at].is_reachable = false;
+                        compared.replicas[*at].error = Some(chain(&error));
+                    }
                 }
             }
             let usual = most_common(hashes.iter().map(|(_, hash)| *hash));

@@ -16,7 +16,7 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::replicas::Set;
 use crate::store::replicas::gather::gather;
-use crate::store::replicas::member::Member;
+use crate::store::replicas::member::{Member, is_answer};
 
 /// How long the others may take to answer once one replica has.
 const GRACE: Duration = Duration::from_millis(1500);
@@ -32,8 +32,9 @@ pub struct Token {
 
 impl Set {
     /// Reads `token` from every replica. Excludes those that do not answer, hold another repository, or are
-    /// empty and not listed in `welcome`.
-    pub async fn meet(&self, token: &Token, welcome: &[String]) {
+    /// empty and not listed in `welcome`. Returns those that take part without having shown what they hold,
+    /// and the repository that most hold.
+    pub async fn meet(&self, token: &Token, welcome: &[String]) -> (Vec<Arc<Member>>, Option<String>) {
         let mut asked = JoinSet::new();
         for (at, member) in self.members.iter().enumerate().filter(|(_, member)| member.store().is_some()) {
             let (member, key, max_bytes) = (Arc::clone(member), token.key.clone(), token.max_bytes);
@@ -52,14 +53,23 @@ impl Set {
             .collect();
         let count = |id: &String| found.iter().flatten().filter(|other| *other == id).count();
         // In a tie, the first replica in the configured order wins.
-        let Some(usual) = found.iter().flatten().rev().max_by_key(|id| count(id)).cloned() else { return };
+        let Some(usual) = found.iter().flatten().rev().max_by_key(|id| count(id)).cloned() else {
+            let has_answered = |answer: &Option<Result<Bytes, StoreError>>| {
+                answer.as_ref().is_some_and(|answer| answer.as_ref().err().is_none_or(is_answer))
+            };
+            let answered = self.members.iter().zip(&answers).filter(|(_, answer)| has_answered(answer));
+            return (answered.map(|(member, _)| Arc::clone(member)).collect(), None);
+        };
+        let mut unproven = Vec::new();
         for ((member, answer), id) in self.members.iter().zip(answers).zip(found) {
             match (answer, id) {
                 // A damaged copy is repaired by its reader.
-                (Some(Ok(_)), None) => {}
+                (Some(Ok(_)), None) => unproven.push(Arc::clone(member)),
                 (Some(Ok(_)), Some(id)) if id == usual => {}
                 (Some(Ok(_)), Some(id)) => member.exclude(format!("it holds another repository, {id}")),
-                (Some(Err(StoreError::NotFound { .. })), _) if welcome.contains(&member.spec.name) => {}
+                (Some(Err(StoreError::NotFound { .. })), _) if welcome.contains(&member.spec.name) => {
+                    unproven.push(Arc::clone(member))
+                }
                 (Some(Err(StoreError::NotFound { .. } | StoreError::NoStore { .. })), _) => {
                     member.exclude(nothing_there(&member.spec.name));
                 }
@@ -73,6 +83,7 @@ impl Set {
                 }
             }
         }
+        (unproven, Some(usual))
     }
 
     /// Waits for replicas that have not answered yet, until `count` required ones have.

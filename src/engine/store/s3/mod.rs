@@ -341,7 +341,7 @@ impl S3Store {
         let key = Key::new(decoded.strip_prefix(&self.options.prefix)?).ok()?;
         let is_folder = prefix.is_empty() || prefix.ends_with('/');
         let fits = if is_folder { key.as_str().starts_with(prefix) } else { key.as_str() == prefix };
-        fits.then_some(key)
+        (fits && !key.is_litter()).then_some(key)
     }
 
     async fn delete_now(&self, key: &Key) -> Result<(), StoreError> {

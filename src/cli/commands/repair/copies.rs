@@ -1,0 +1,74 @@
+//! The part of `lifeboat repair` that concerns replicas: replaces bad copies, and copies what is missing.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+
+use crate::cli::commands::replica::heal::heal;
+use crate::cli::commands::replica::status;
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::repo::open::Repository;
+use crate::repo::slots::removal;
+use crate::repo::{aside, spare};
+use crate::store::key::Key;
+use crate::store::replicas::FillContext;
+use crate::store::replicas::compare::Depth;
+
+#[derive(Default)]
+pub struct Copies {
+    /// Objects whose bad copies were replaced.
+    pub replaced: Vec<String>,
+    /// Objects that were copied to the replicas that lacked them.
+    pub added: Vec<String>,
+    pub kept_aside: Vec<String>,
+}
+
+/// Makes the replicas equal. Objects without a good copy are left to the rest of the repair, which may still
+/// rebuild them.
+pub fn repair(context: &Context, repository: &Repository, is_dry_run: bool) -> Copies {
+    let mut copies = Copies::default();
+    if repository.client().store().replicas().is_none() {
+        return copies;
+    }
+    context
+        .output
+        .note("the replicas' packs are compared by size only; `lifeboat replica sync --deep` reads them");
+    if let Err(failure) = equalise(context, repository, is_dry_run, &mut copies) {
+        context.output.warning(&format!("the replicas were not compared: {}", failure.message()));
+    }
+    copies
+}
+
+fn equalise(
+    context: &Context,
+    repository: &Repository,
+    is_dry_run: bool,
+    copies: &mut Copies,
+) -> Result<(), Failure> {
+    let client = repository.client();
+    let mut keep = |key: &Key, bad: &Bytes| {
+        aside::keep_body(repository, key, bad).map(|kept| copies.kept_aside.push(kept)).is_ok()
+    };
+    copies.replaced = heal(context, repository, Depth::Metadata, is_dry_run, &mut keep)?.repaired;
+    if !is_dry_run {
+        // Otherwise a removed key slot could be copied back.
+        removal::repeat(client)?;
+    }
+    let compared = status::compare(context, client, Depth::Listings)?.replicas;
+    let missing: BTreeSet<String> = compared.iter().flat_map(|one| &one.missing).cloned().collect();
+    if is_dry_run || missing.is_empty() {
+        copies.added = missing.into_iter().collect();
+        return Ok(());
+    }
+    let which: Vec<usize> = (0..compared.len()).filter(|at| !compared[*at].missing.is_empty()).collect();
+    let (progress, interrupt) = (context.output.progress(), context.interrupt()?);
+    let filling = FillContext { vouching: spare::VOUCHING, monitor: &progress, interrupt, until: None };
+    let filled = client.with_replicas(|set| set.sync(&which, &missing, &filling)).unwrap_or_default();
+    progress.finish();
+    filled.iter().flat_map(|one| &one.failures).for_each(|failure| context.output.warning(failure));
+    let after = status::compare(context, client, Depth::Listings)?.replicas;
+    let left: BTreeSet<String> = after.into_iter().flat_map(|one| one.missing).collect();
+    copies.added = (&missing - &left).into_iter().collect();
+    Ok(())
+}

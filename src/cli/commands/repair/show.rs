@@ -1,0 +1,80 @@
+//! Human-readable output of `lifeboat repair`: its plan, and what it has done.
+
+use crate::cli::commands::repair::copies::Copies;
+use crate::cli::context::Context;
+use crate::cli::exit::{CommandResult, Outcome};
+use crate::maintain::check::report::{CheckReport, Finding, Severity};
+use crate::maintain::repair::RepairReport;
+use crate::repo::remedy::Remedy;
+use crate::text::{escape, format};
+
+/// Maximum number of findings that are listed; `check` lists all.
+const SHOWN: usize = 20;
+
+/// Lists the findings that the repair is about to take on.
+pub fn plan(context: &Context, found: &CheckReport) -> CommandResult {
+    if context.output.json || context.output.quiet {
+        return Ok(Outcome::Done);
+    }
+    let is_planned = |one: &&Finding| one.severity != Severity::Accepted && one.remedy == Remedy::Repair;
+    context.output.text(&listed("to repair", found.findings.iter().filter(is_planned).collect()))
+}
+
+/// Lists the damage that the repair leaves.
+pub fn left(found: &CheckReport, is_dry_run: bool) -> String {
+    let is_left =
+        |one: &&Finding| one.severity == Severity::Damage && (!is_dry_run || one.remedy.needs_decision());
+    listed("not repaired", found.findings.iter().filter(is_left).collect())
+}
+
+fn listed(heading: &str, findings: Vec<&Finding>) -> String {
+    let line =
+        |one: &&Finding| format!("{heading}: {}: {}\n", escape::text(&one.object), escape::text(&one.what));
+    let mut text: String = findings.iter().take(SHOWN).map(line).collect();
+    if findings.len() > SHOWN {
+        text.push_str(&format!("{heading}: {} more\n", format::count((findings.len() - SHOWN) as u64)));
+    }
+    text
+}
+
+pub fn done(context: &Context, report: &RepairReport, copies: &Copies, is_dry_run: bool) -> CommandResult {
+    if report.decisions_dropped > 0 {
+        let (one, many) = ("decision about snapshots", "decisions about snapshots");
+        context.output.warn(&format!(
+            "{} had no intact copy: check `lifeboat snapshots`, and repeat any `forget` or `protect` \
+             that was lost",
+            format::counted(report.decisions_dropped, one, many),
+        ));
+    }
+    for (name, why) in &report.packs_unusable {
+        context.output.warn(&format!("pack {name} cannot be added to the index: {why}"));
+    }
+    for name in &report.unchecked {
+        context.output.warning(&format!("{name} was left alone, because the store does not hand it out"));
+    }
+    if context.output.quiet {
+        return Ok(Outcome::Done);
+    }
+    let mut lines: Vec<String> = Vec::new();
+    lines.extend(copies.replaced.iter().map(|name| format!("bad copies of {name} replaced")));
+    if !copies.added.is_empty() {
+        let count = format::counted(copies.added.len() as u64, "object", "objects");
+        lines.push(format!("{count} copied to the replicas that lacked them"));
+    }
+    lines.extend(report.objects_mended.iter().map(|name| format!("{name} written again")));
+    lines.extend(report.leftovers_deleted.iter().map(|name| format!("what was left of {name} removed")));
+    if report.chunks_rescued > 0 {
+        let chunks = format::counted(report.chunks_rescued, "intact chunk", "intact chunks");
+        lines.push(format!("{chunks} copied out of damaged packs"));
+    }
+    lines.push(format!(
+        "{} put back into the index, {} replaced",
+        format::counted(report.packs_indexed, "pack", "packs"),
+        format::counted(report.segments_replaced, "damaged segment", "damaged segments"),
+    ));
+    lines.extend(report.kept_aside.iter().map(|place| format!("what was there before is kept as {place}")));
+    let would = if is_dry_run { "would be done: " } else { "" };
+    context
+        .output
+        .text(&lines.iter().map(|line| format!("{would}{}\n", escape::text(line))).collect::<String>())
+}

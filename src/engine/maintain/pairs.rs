@@ -1,0 +1,122 @@
+//! Judges the small objects that have spare copies: the config, key slots, epoch records and decisions.
+//!
+//! `check` reports these verdicts and `repair` acts on them, so the two cannot disagree.
+
+use std::collections::{BTreeSet, HashSet};
+
+use crate::maintain::restart;
+use crate::repo::config::generations;
+use crate::repo::copies::compare_spare;
+use crate::repo::forget::DecisionError;
+use crate::repo::layout::{CONFIG_KEY, DECISIONS_PREFIX};
+use crate::repo::leftovers::leftovers;
+use crate::repo::open::Repository;
+use crate::repo::slots::companions;
+use crate::repo::spare::{self, Pair, spare_key};
+use crate::repo::{epoch, epoch_store, slots};
+use crate::store::ObjectMeta;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::sys::parallel;
+
+/// Number of concurrent comparisons: on a remote store each object costs a round trip.
+const READERS: usize = 16;
+
+/// The state of an object and its spare copy.
+#[derive(Debug)]
+pub enum State {
+    Sound,
+    /// One of the two is intact, and the other can be written from it.
+    Mendable(Pair),
+    /// The object was deleted on purpose, and its spare copy is left.
+    Leftover,
+    /// This key slot is gone, and no record says that it was removed. If somebody deleted it by hand, it must
+    /// not come back; if it was lost, its spare copy is the last one.
+    SlotGone(String),
+    /// Neither copy is intact.
+    Lost(Loss),
+    /// The store does not hand it out, which says nothing about its state.
+    Unread(StoreError),
+}
+
+/// What it means that no copy of an object is intact.
+#[derive(Debug, PartialEq, Eq)]
+pub enum Loss {
+    /// An open key has all that the config had.
+    Config,
+    /// A decision, which may have undone a `forget`.
+    Decision,
+    /// The newest epoch record, or a list that it needs, is lost.
+    Epoch,
+    /// This key slot cannot be opened, renewed or revoked any more.
+    Slot(String),
+    /// A list of key generations that is newer than the open key.
+    Generations,
+    /// Nothing depends on the object, or the open key has what it had.
+    Harmless,
+}
+
+/// The state of every object among `listed`, a listing of the whole repository, that should have a copy.
+pub fn judge(repository: &Repository, listed: &[ObjectMeta]) -> Result<Vec<(Key, State)>, DecisionError> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let stored: HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();
+    let mut names = spare::doubled(stored.iter().copied());
+    // Every repository must have a config, listed or not.
+    names.insert(CONFIG_KEY);
+    let keys: Vec<Key> =
+        names.into_iter().map(Key::new).collect::<Result<_, _>>().map_err(DecisionError::Store)?;
+    let compared = parallel::map(READERS, &keys, |key| compare_spare(client, keyring, key));
+    let has_missing = compared.iter().any(|pair| matches!(pair, Ok(Pair::Missing(_))));
+    let needless = if has_missing { leftovers(repository, listed)? } else { BTreeSet::new() };
+    let state = |key: &Key, pair: Pair| {
+        let name = key.as_str();
+        let slot = slots::slot_name(name).filter(|_| slots::is_removed(name, &stored));
+        Ok(match (pair, slot) {
+            (Pair::Sound, _) => State::Sound,
+            (Pair::Missing(_), _) if needless.contains(name) => State::Leftover,
+            (Pair::Missing(_), Some(slot)) => State::SlotGone(slot.into()),
+            (Pair::Missing(_), _) if is_unused_list(repository, name) => State::Sound,
+            (Pair::Lost, _) if is_deleted(repository, key)? => State::Sound,
+            (Pair::Lost, _) => State::Lost(loss_of(repository, name, &stored)),
+            (pair, _) => State::Mendable(pair),
+        })
+    };
+    let judged = keys.into_iter().zip(compared).map(|(key, pair)| {
+        let state = pair.and_then(|pair| state(&key, pair)).unwrap_or_else(State::Unread);
+        (key, state)
+    });
+    Ok(judged.collect())
+}
+
+fn loss_of(repository: &Repository, name: &str, stored: &HashSet<&str>) -> Loss {
+    let known = repository.config().public.generations.len();
+    let generation = name.strip_prefix(generations::PREFIX).and_then(|number| number.parse::<usize>().ok());
+    let is_stored = |slot: &&str| stored.iter().any(|key| slots::slot_name(key) == Some(*slot));
+    match companions::needed_by(name, repository.config().current()).filter(is_stored) {
+        Some(slot) => Loss::Slot(slot.into()),
+        None if name == CONFIG_KEY => Loss::Config,
+        None if name.starts_with(DECISIONS_PREFIX) => Loss::Decision,
+        None if name.starts_with(epoch::PREFIX) && !matches!(restart::damage(repository), Ok(None)) => {
+            Loss::Epoch
+        }
+        None if generation.is_some_and(|number| number > known) => Loss::Generations,
+        None => Loss::Harmless,
+    }
+}
+
+/// A list and its spare copy are written at the same time, before any record names them.
+fn is_unused_list(repository: &Repository, key: &str) -> bool {
+    let newest = || epoch_store::newest(repository.client(), repository.keyring()).ok();
+    let is_unused = |list| newest().is_some_and(|newest| newest.epoch.lists().all(|named| named != list));
+    epoch::ListName::parse_key(key).is_some_and(is_unused)
+}
+
+/// True if the object and its copy were deleted since the listing. The config must always exist.
+fn is_deleted(repository: &Repository, key: &Key) -> Result<bool, StoreError> {
+    let is_there = |key: &Key| match repository.client().stat(key) {
+        Ok(_) => Ok(true),
+        Err(error) if error.is_not_found() => Ok(false),
+        Err(error) => Err(error),
+    };
+    Ok(key.as_str() != CONFIG_KEY && !is_there(key)? && !is_there(&spare_key(key)?)?)
+}

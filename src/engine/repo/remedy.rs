@@ -1,0 +1,219 @@
+//! What to do next about a finding, as a type: `check`, `repair`, the refusals of `prune`, `status`,
+//! notifications and JSON all take their advice from here, so that they cannot point at each other.
+//!
+//! `lifeboat repair` does everything that loses nothing. The other remedies need another machine, or a
+//! decision that only a person can make; each is one command that can be typed as it stands.
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::ids::SnapshotId;
+use crate::text::escape::shell;
+
+/// Maximum number of snapshots or objects in one command; the next run names the rest.
+const NAMED_MAX: usize = 20;
+
+/// The variants are in the order in which to apply them: whatever can still save data comes first.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(into = "Step")]
+pub enum Remedy {
+    /// Copy what replicas lack; `replica` is one that is away or empty, and may have what seems to be lost.
+    Sync {
+        replica: Option<String>,
+    },
+    /// Replace an epoch record or list of which no copy is intact. Nothing else can be judged until then.
+    RestartEpochs,
+    Repair,
+    /// Look again, and read the packs.
+    ReadData,
+    /// Store again what the sources still have.
+    Backup,
+    /// Accept that the store shows an older state than this machine has seen.
+    TrustStore {
+        fingerprint: String,
+    },
+    /// Bring back a key slot that is gone, although nobody has removed it.
+    RestoreSlot {
+        slot: String,
+    },
+    /// Make a key slot for a repository that has none.
+    AddKey,
+    /// Remove a key slot that can never work again.
+    ReplaceKey {
+        slot: String,
+    },
+    /// End the protection of a damaged snapshot, so that it can be replaced or forgotten.
+    Release {
+        snapshot: SnapshotId,
+    },
+    /// Replace damaged snapshots with what is left of them.
+    GiveUpData,
+    /// Abandon snapshots of which nothing can be saved.
+    Forget {
+        snapshots: Vec<SnapshotId>,
+    },
+    /// Accept the loss of objects that nothing can replace.
+    Accept {
+        objects: Vec<String>,
+    },
+    /// No command helps, and none is needed.
+    None,
+}
+
+/// A remedy as scripts and the records of runs have it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Step {
+    pub action: String,
+    /// The program and its arguments, without the choice of a repository; empty if there is nothing to do.
+    pub command: Vec<String>,
+    pub needs_decision: bool,
+}
+
+impl Step {
+    /// The command for a shell, for the repository `repo` if one is given.
+    pub fn line(&self, repo: Option<&str>) -> String {
+        let choice = repo.into_iter().flat_map(|repo| ["--repo", repo]);
+        self.command.iter().map(String::as_str).chain(choice).map(shell).collect::<Vec<_>>().join(" ")
+    }
+}
+
+impl From<Remedy> for Step {
+    fn from(remedy: Remedy) -> Self {
+        let needs_decision = remedy.needs_decision();
+        let (action, words, names): (&str, &[&str], Vec<String>) = match remedy {
+            Remedy::Sync { replica } => ("sync", &["replica", "sync"], replica.into_iter().collect()),
+            Remedy::RestartEpochs => ("restart-epochs", &["repair", "--epochs"], Vec::new()),
+            Remedy::Repair => ("repair", &["repair"], Vec::new()),
+            Remedy::ReadData => ("read-data", &["check", "--read-data"], Vec::new()),
+            Remedy::Backup => ("backup", &["backup"], Vec::new()),
+            Remedy::TrustStore { fingerprint } => ("trust-store", &["key", "trust"], vec![fingerprint]),
+            Remedy::RestoreSlot { slot } => ("restore-slot", &["repair", "--slot"], vec![slot]),
+            Remedy::AddKey => ("add-key", &["key", "add", "--role", "restorer"], Vec::new()),
+            Remedy::ReplaceKey { slot } => ("replace-key", &["key", "remove", "--not-stolen"], vec![slot]),
+            Remedy::Release { snapshot } => {
+                ("release", &["protect", "--release"], vec![snapshot.to_string()])
+            }
+            Remedy::GiveUpData => ("give-up-data", &["repair", "--snapshots"], Vec::new()),
+            Remedy::Forget { snapshots } => {
+                ("forget", &["forget"], snapshots.iter().map(SnapshotId::to_string).collect())
+            }
+            Remedy::Accept { objects } => {
+                let options = objects.into_iter().flat_map(|object| ["--accept".to_owned(), object]);
+                ("accept", &["check"], options.collect())
+            }
+            Remedy::None => return Self { action: "none".into(), command: Vec::new(), needs_decision },
+        };
+        let words = ["lifeboat"].iter().chain(words).map(|word| (*word).to_owned());
+        Self { action: action.into(), command: words.chain(names).collect(), needs_decision }
+    }
+}
+
+impl Remedy {
+    pub fn accept(object: impl Into<String>) -> Self {
+        Remedy::Accept { objects: vec![object.into()] }
+    }
+
+    pub fn forget(snapshot: SnapshotId) -> Self {
+        Remedy::Forget { snapshots: vec![snapshot] }
+    }
+
+    /// The one remedy of `all` to apply first. Those that differ only in their objects become one.
+    pub fn first(all: impl IntoIterator<Item = Remedy>) -> Self {
+        let mut all: Vec<Remedy> = all.into_iter().collect();
+        all.sort();
+        all.dedup();
+        let join = |mut first: Remedy, next: Remedy| {
+            match (&mut first, next) {
+                (Remedy::Forget { snapshots }, Remedy::Forget { snapshots: more }) => snapshots.extend(more),
+                (Remedy::Accept { objects }, Remedy::Accept { objects: more }) => objects.extend(more),
+                _ => {}
+            }
+            first
+        };
+        all.into_iter().take(NAMED_MAX).reduce(join).unwrap_or(Remedy::None)
+    }
+
+    /// True if it gives something up, or trusts something, so that no script should apply it unasked.
+    pub fn needs_decision(&self) -> bool {
+        !matches!(
+            self,
+            Remedy::Sync { .. } | Remedy::Repair | Remedy::ReadData | Remedy::Backup | Remedy::None
+        )
+    }
+
+    /// One sentence with the command, for the repository `repo` if one is given. Empty for `None`.
+    pub fn advice(&self, repo: Option<&str>) -> String {
+        let command = format!("`{}`", Step::from(self.clone()).line(repo));
+        match self {
+            Remedy::Sync { replica: None } => format!("run {command}, which copies what replicas lack"),
+            Remedy::Sync { replica: Some(name) } => format!(
+                "bring replica {name} back, which may have what the others lack, and run {command}; if it is \
+                 lost for good, take it out of the configuration"
+            ),
+            Remedy::RestartEpochs => {
+                format!("put `epochs/` back from another copy, or run {command}; read its help first")
+            }
+            Remedy::Repair => {
+                format!("run {command}, which does all that loses nothing, and names any further step")
+            }
+            Remedy::ReadData => format!("run {command}"),
+            Remedy::Backup => {
+                format!(
+                    "run {command} on the hosts concerned, which stores again what their sources still have"
+                )
+            }
+            Remedy::TrustStore { .. } => format!(
+                "find out who put an older state of the repository back; if that was intended, run {command}"
+            ),
+            Remedy::RestoreSlot { slot } => format!(
+                "if the slot was lost, {command} brings it back; if it was deleted on purpose, or `lifeboat \
+                 key add` has replaced it, say so with `{}`",
+                Step::from(Remedy::accept(format!("keys/{slot}.age"))).line(repo)
+            ),
+            Remedy::AddKey => format!("with the exported key as --identity, {command} makes a new key slot"),
+            Remedy::ReplaceKey { .. } => format!(
+                "put the object back from another copy, or give its owner a new slot with `lifeboat key add`, \
+                 and run {command}"
+            ),
+            Remedy::Release { .. } => format!(
+                "put the lost data back from another copy, or end the snapshot's protection with {command}"
+            ),
+            Remedy::GiveUpData => format!(
+                "put the lost data back from another copy, or give it up with {command}, which keeps the rest \
+                 of each snapshot"
+            ),
+            Remedy::Forget { .. } => {
+                format!("put what is lost back from another copy, or abandon the snapshot with {command}")
+            }
+            Remedy::Accept { .. } => format!(
+                "find out what became of the object, and put it back from another copy; or accept the loss \
+                 with {command}"
+            ),
+            Remedy::None => String::new(),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Remedy, Step};
+    use crate::base::ids::SnapshotId;
+
+    #[test]
+    fn what_can_save_data_comes_before_what_gives_it_up() {
+        let forget = Remedy::forget(SnapshotId([1; 16]));
+        let mut left = vec![Remedy::None, Remedy::accept("a"), forget, Remedy::GiveUpData, Remedy::Backup];
+        left.push(Remedy::Repair);
+        while let Some(mildest) = left.last().cloned() {
+            assert_eq!(Remedy::first(left.clone()), mildest);
+            left.pop();
+        }
+    }
+
+    #[test]
+    fn like_remedies_become_one_command_that_a_shell_takes() {
+        let one = Remedy::first(["b c", "a", "a"].map(Remedy::accept));
+        assert!(one.needs_decision());
+        let line = Step::from(one).line(Some("my disk"));
+        assert_eq!(line, "lifeboat check --accept a --accept 'b c' --repo 'my disk'");
+    }
+}

@@ -1,0 +1,327 @@
+//! Whatever is damaged, the remedies that are named lead out of it, and nothing is lost that could be kept.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use lifeboat::crypto::x25519::Identity;
+use serde_json::Value;
+
+use crate::program::{Run, finish};
+use crate::world::{World, files_below, noise};
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+enum Harm {
+    Deleted,
+    Halved,
+    Flipped,
+    /// The object and its spare copy are both overwritten.
+    BothRotten,
+    SpareRotten,
+}
+
+/// A used repository: a host with a writer's key, a rotation, a prune, a protection and a configuration.
+struct Used {
+    world: World,
+    /// The snapshots, oldest first, each with the seed of its file `changes`.
+    snapshots: Vec<(String, u64)>,
+    /// One object of each kind.
+    objects: BTreeMap<&'static str, PathBuf>,
+}
+
+fn ok(run: Run) -> Run {
+    assert_eq!(run.status, Some(0), "{run:?}");
+    run
+}
+
+fn document(run: &Run) -> Value {
+    serde_json::from_str(run.stdout.lines().last().unwrap_or_default()).unwrap_or_else(|_| panic!("{run:?}"))
+}
+
+/// Gives the host `web` a new key.
+fn enrol(world: &World) {
+    let identity = Identity::generate();
+    fs::write(world.path("writer"), identity.to_secret_text().expose()).unwrap();
+    let recipient = identity.to_recipient().to_string();
+    ok(world.run(&["key", "add", "--role", "writer", "--host", "web", "--recipient", &recipient]));
+}
+
+/// Backs up on the host `web`.
+fn back_up(world: &World) -> Run {
+    let mut command = world.command(&["backup", "source", "--host", "web", "--json"]);
+    command.env("LIFEBOAT_IDENTITY_FILE", world.path("writer"));
+    command.env("LIFEBOAT_CACHE_DIR", world.path("cache/web"));
+    finish(command)
+}
+
+fn used() -> Used {
+    let world = World::new();
+    enrol(&world);
+    fs::create_dir(world.path("source")).unwrap();
+    fs::write(world.path("source/stays"), noise(3000, 99)).unwrap();
+    fs::write(world.path("lifeboat.toml"), "[notify]\n").unwrap();
+    let (mut snapshots, mut objects) = (Vec::new(), BTreeMap::new());
+    for seed in 0..5 {
+        fs::write(world.path("source/changes"), noise(3000, seed)).unwrap();
+        let before = world.objects("");
+        let id = document(&ok(back_up(&world)))["snapshot"].as_str().unwrap().to_owned();
+        let new = |folder: &str, is_of_trees: bool| {
+            let mut new = world.objects(folder).into_iter().filter(|path| !before.contains(path));
+            new.find(|path| path.parent().unwrap().to_str().unwrap().contains("packs/0") == is_of_trees)
+                .unwrap()
+        };
+        match seed {
+            0 => objects.extend([("shared data", new("packs", false))]),
+            1 => objects.extend([("recorded snapshot", new("snapshots", false))]),
+            2 => objects.extend([("protected data", new("packs", false))]),
+            3 => objects.extend([
+                ("old data", new("packs", false)),
+                ("old trees", new("packs", true)),
+                ("snapshot", new("snapshots", false)),
+            ]),
+            _ => objects.extend([
+                ("new data", new("packs", false)),
+                ("new trees", new("packs", true)),
+                ("newest snapshot", new("snapshots", false)),
+                ("segment", new("index", false)),
+            ]),
+        }
+        snapshots.push((id.clone(), seed));
+        if seed == 2 {
+            ok(world.run(&["forget", &snapshots.remove(0).0, "--prune"]));
+            ok(world.run(&["protect", &id]));
+            ok(world.run(&["key", "rotate"]));
+        }
+    }
+    ok(world.run(&["config", "publish", "--config", "lifeboat.toml"]));
+    ok(world.run(&["key", "export", "--output", "export"]));
+    ok(world.run(&["check", "--read-data"]));
+    let last = |folder: &str, is_it: &dyn Fn(&str) -> bool| {
+        let name = |path: &PathBuf| path.file_name().unwrap().to_str().unwrap().to_owned();
+        let is_it = |path: &PathBuf| !name(path).ends_with(".spare") && is_it(&name(path));
+        world.objects(folder).into_iter().rfind(is_it).unwrap()
+    };
+    let of_web = |end: &'static str| move |name: &str| name.starts_with("writer") && name.ends_with(end);
+    objects.extend([
+        ("config", world.path("repo/config")),
+        ("slot", last("keys", &of_web(".age"))),
+        ("certificate", last("keys", &of_web(".json"))),
+        (
+            "renewal",
+            last("keys", &|name| of_web("")(name) && !name.ends_with(".age") && !name.ends_with(".json")),
+        ),
+        ("generations", last("keys/generations", &|_| true)),
+        ("epoch", last("epochs", &|name| name.len() == 8)),
+        ("old epoch", world.path("repo/epochs/00000001")),
+        ("list", last("epochs", &|name| name.len() > 8)),
+        ("decision", last("decisions", &|_| true)),
+        ("notes of a check", last("evidence", &|_| true)),
+        ("published file", last("runbooks", &|_| true)),
+    ]);
+    Used { world, snapshots, objects }
+}
+
+fn spare_of(object: &Path) -> PathBuf {
+    if object.ends_with("config") {
+        return object.with_file_name("keys/config.spare");
+    }
+    format!("{}.spare", object.display()).into()
+}
+
+/// Returns the files that it has damaged and left in place; `None` if the object cannot have this damage.
+fn apply(harm: Harm, object: &Path) -> Option<Vec<PathBuf>> {
+    let (mut bytes, spare) = (fs::read(object).unwrap(), spare_of(object));
+    let (middle, rot) = (bytes.len() / 2, noise(bytes.len() + 100, 7));
+    let damaged = match harm {
+        Harm::Deleted => return fs::remove_file(object).ok().map(|()| Vec::new()),
+        Harm::BothRotten | Harm::SpareRotten if !spare.exists() => return None,
+        Harm::Halved => vec![(object.to_owned(), bytes[..middle].to_vec())],
+        Harm::Flipped => {
+            bytes[middle] ^= 4;
+            vec![(object.to_owned(), bytes)]
+        }
+        Harm::BothRotten => vec![(object.to_owned(), rot.clone()), (spare, rot)],
+        Harm::SpareRotten => vec![(spare, rot)],
+    };
+    damaged.iter().for_each(|(path, bytes)| fs::write(path, bytes).unwrap());
+    Some(damaged.into_iter().map(|(path, _)| path).collect())
+}
+
+/// Follows typed remedies until backup, check and prune end with 0. Returns the actions that it took.
+fn follow(world: &World, cell: &str) -> Vec<String> {
+    let run = |words: &[&str]| world.run(&[words, &["--json", "--identity", "export"]].concat());
+    let (mut taken, mut next) = (Vec::<String>::new(), Value::Null);
+    while taken.len() < 10 {
+        if next["command"].as_array().is_none_or(Vec::is_empty) {
+            let round: [&dyn Fn() -> Run; 3] =
+                [&|| run(&["check", "--read-data"]), &|| run(&["prune"]), &|| back_up(world)];
+            let Some(failed) = round.iter().map(|step| step()).find(|run| run.status != Some(0)) else {
+                return taken;
+            };
+            next = document(&failed)["remedy"].clone();
+            // A check that has mended what it found leaves nothing to do.
+            let is_mended = next["action"] == "none" && !taken.contains(&"none".into());
+            assert!(is_mended || next["command"][0] == "lifeboat", "{cell}: after {taken:?}: {failed:?}");
+        }
+        let action = next["action"].as_str().unwrap().to_owned();
+        let words: Vec<&str> = next["command"].as_array().unwrap().iter().flat_map(Value::as_str).collect();
+        if action == "replace-key" {
+            enrol(world);
+        }
+        next = match &*action {
+            "none" => Value::Null,
+            "backup" => document(&back_up(world))["remedy"].clone(),
+            _ => document(&run(&words[1..]))["remedy"].clone(),
+        };
+        taken.push(action);
+    }
+    panic!("{cell}: the remedies go in a circle: {taken:?}");
+}
+
+/// The seeds of the snapshots whose file `changes` can no longer be read.
+fn lost(used: &Used) -> BTreeSet<u64> {
+    let path = used.world.path("source/changes");
+    let listed = used.world.json(&["snapshots", "--json"]);
+    let ids = listed["snapshots"].as_array().unwrap().iter().map(|one| one["id"].as_str().unwrap());
+    let read =
+        |id| used.world.command(&["cat", &format!("{id}:{}", path.display())]).output().unwrap().stdout;
+    let found: Vec<Vec<u8>> = ids.map(read).collect();
+    used.snapshots.iter().map(|(_, seed)| *seed).filter(|seed| !found.contains(&noise(3000, *seed))).collect()
+}
+
+/// Damages one object of each of `kinds` in every way. Each may cost the snapshots with the given seeds.
+fn lead_out(kinds: &[(&str, &[u64])]) {
+    let used = used();
+    let world = &used.world;
+    let copy = |from: &str, to: &str| {
+        for name in ["repo", "state", "cache", "writer"] {
+            let to = world.path(format!("{name}{to}"));
+            let _ = fs::remove_dir_all(&to);
+            let from = world.path(format!("{name}{from}"));
+            assert!(Command::new("cp").arg("-a").args([from, to]).status().unwrap().success());
+        }
+    };
+    fs::remove_dir_all(world.path("repo/tmp")).unwrap();
+    copy("", ".good");
+    for (kind, may_lose) in kinds {
+        for harm in [Harm::Deleted, Harm::Halved, Harm::Flipped, Harm::BothRotten, Harm::SpareRotten] {
+            let cell = format!("{kind} {harm:?}");
+            copy(".good", "");
+            let Some(damaged) = apply(harm, &used.objects[kind]) else { continue };
+            let bodies: Vec<Vec<u8>> = damaged.iter().map(|path| fs::read(path).unwrap()).collect();
+            let taken = follow(world, &cell);
+            let lost = lost(&used);
+            assert!(lost.iter().all(|seed| may_lose.contains(seed)), "{cell}: {taken:?} lost {lost:?}");
+            // Only `prune` and `key remove` destroy.
+            if !kind.contains("data") && may_lose.is_empty() && !taken.contains(&"replace-key".into()) {
+                let kept: Vec<Vec<u8>> =
+                    world.objects("").iter().map(|path| fs::read(path).unwrap()).collect();
+                let is_spent = *kind == "list" && harm == Harm::BothRotten;
+                assert!(
+                    is_spent || bodies.iter().all(|body| kept.contains(body)),
+                    "{cell}: {taken:?} destroyed it"
+                );
+            }
+            if harm != Harm::BothRotten && spare_of(&used.objects[kind]).exists() && cell != "slot Deleted" {
+                assert_eq!(taken, ["repair"], "{cell}");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_remedies_lead_out_of_damaged_packs() {
+    lead_out(&[
+        ("shared data", &[]),
+        ("protected data", &[2]),
+        ("old data", &[3]),
+        ("new data", &[]),
+        ("old trees", &[3]),
+        ("new trees", &[4]),
+    ]);
+}
+
+#[test]
+fn the_remedies_lead_out_of_damaged_records() {
+    lead_out(&[
+        ("recorded snapshot", &[1]),
+        ("snapshot", &[3]),
+        ("newest snapshot", &[4]),
+        ("segment", &[]),
+        ("notes of a check", &[]),
+        ("published file", &[]),
+    ]);
+}
+
+#[test]
+fn the_remedies_lead_out_of_damage_to_what_has_a_spare_copy() {
+    let kinds =
+        ["config", "slot", "certificate", "renewal", "generations", "epoch", "old epoch", "list", "decision"];
+    lead_out(&kinds.map(|kind| (kind, &[][..])));
+}
+
+#[test]
+fn a_lost_slot_keeps_its_last_copy_and_comes_back_with_the_keys_that_it_missed() {
+    let Used { world, objects, .. } = used();
+    fs::remove_file(&objects["slot"]).unwrap();
+    ok(world.run(&["key", "rotate"]));
+    let repair = world.run(&["repair", "--json"]);
+    let remedy = &document(&repair)["remedy"];
+    assert!(repair.status == Some(4) && remedy["needs_decision"] == true, "{repair:?}");
+    assert!(spare_of(&objects["slot"]).exists() && back_up(&world).stderr.contains("`lifeboat key add`"));
+    assert_eq!(world.run(&["repair", "--slot", "writer-nobody-00000000"]).status, Some(2));
+    ok(world.run(&["repair", "--slot", remedy["command"][3].as_str().unwrap()]));
+    ok(world.run(&["backup", "source"]));
+    assert_eq!(ok(back_up(&world)).stderr, "");
+}
+
+#[test]
+fn to_a_key_from_before_a_rotation_nothing_is_damaged() {
+    let Used { world, .. } = used();
+    ok(world.run(&["key", "rotate"]));
+    fs::write(world.path("source/changes"), "for the new keys").unwrap();
+    ok(back_up(&world));
+    let before = world.objects("");
+    for command in ["check", "repair"] {
+        let run = world.run(&[command, "--identity", "export"]);
+        assert!(run.status == Some(12) && !run.stdout.contains("DAMAGED"), "{run:?}");
+    }
+    assert_eq!(world.objects(""), before);
+}
+
+#[test]
+fn what_file_managers_leave_behind_is_no_finding_and_stops_nothing() {
+    let Used { world, snapshots, .. } = used();
+    let mut litter = Vec::new();
+    for object in world.objects("") {
+        let beside = format!("._{}", object.file_name().unwrap().display());
+        let names = [".DS_Store", "Thumbs.db", "desktop.ini", "@eaDir/file@SynoEAStream", &beside];
+        litter.extend(names.map(|name| object.with_file_name(name)));
+    }
+    for path in &litter {
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, "litter").unwrap();
+    }
+    ok(back_up(&world));
+    for words in [&["forget", &snapshots[2].0, "--prune"][..], &["repair"], &["key", "rotate"]] {
+        ok(world.run(words));
+    }
+    let check = world.json(&["check", "--read-data", "--json"]);
+    assert_eq!(check["findings"], serde_json::json!([]), "{check}");
+    assert!(litter.iter().all(|path| path.exists()) && files_below(&world.path("repo/aside")).is_empty());
+}
+
+#[test]
+fn status_names_the_remedy_until_it_has_helped() {
+    let Used { world, objects, .. } = used();
+    let config = format!("[repository.main]\nurl = {:?}\n", world.path("repo"));
+    fs::write(world.path("lifeboat.toml"), config).unwrap();
+    let run = |command: &str| world.run(&[command, "--config", "lifeboat.toml", "--repo", "main"]);
+    apply(Harm::Halved, &objects["segment"]);
+    assert!(run("check").stdout.contains("Next: run `lifeboat repair --repo main`"));
+    assert!(run("status").stdout.contains("lifeboat repair --repo main"), "{:?}", run("status"));
+    assert!(ok(run("repair")).stdout.starts_with("to repair: index/"));
+    let status = run("status");
+    assert!(!status.stdout.contains("lifeboat repair") && !status.stdout.contains("amage"), "{status:?}");
+}
