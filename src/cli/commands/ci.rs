@@ -18,6 +18,7 @@ pub enum Command {
     ///
     /// It ends with the exit status of `lifeboat drill`, and keeps the report, also as test results if the
     /// system supports them. Its first lines say which variables and secrets it needs, and where to set them.
+    /// The pipeline fetches the program from an address of yours: upload a copy of this one.
     #[command(after_help = examples! {
         "lifeboat ci init github > .github/workflows/drill.yml":
             "A workflow that rehearses a restore every Monday.",

@@ -91,6 +91,8 @@ pub fn without_shares(manifest: &Manifest, archive: &str, key: &KitKey, context:
     fact("Fingerprint", &manifest.fingerprint);
     fact("Made", &format::utc(manifest.made));
     fact("Key", &manifest.slot);
+    let version = env!("CARGO_PKG_VERSION");
+    fact("Program", &format!("Lifeboat {version}; the archive has a copy of the program that made the kit"));
     if manifest.sharing.is_none() && !key.is_inside {
         fact("Passphrase is kept", BLANK);
     }
@@ -98,6 +100,10 @@ pub fn without_shares(manifest: &Manifest, archive: &str, key: &KitKey, context:
     if let Some(url) = manifest.urls.first() {
         let command = format!("lifeboat kit open --repo {} --host {}", shell(url), shell(&manifest.host));
         report.add("Without the archive, once Lifeboat is installed", Body::Lines(vec![command]));
+        report.more(Body::Text(format!(
+            "Copy the program, which is one file, from any machine that has version {version} or a later one. Or \
+             build it from its source, with Rust and a C compiler: cargo install --locked --path ."
+        )));
     }
     report.add("If the kit is stolen", Body::Text(risk(key)));
     let slot = shell(&manifest.slot);
