@@ -138,6 +138,9 @@ fn a_command_warms_up_what_the_store_does_not() {
     let failed = cold.restore(&["--warm-up"]);
     assert_eq!(failed.status, Some(1), "{failed:?}");
     assert!(failed.stderr.contains("the tape robot sleeps"), "{failed:?}");
+    if !crate::skip::are_there(&["python3"]) {
+        return;
+    }
     let (_, port) = cold.fake.url().rsplit_once(':').map(|(a, b)| (a.to_owned(), b.to_owned())).unwrap();
     let script = "import sys, os, http.client\n\
         for key in sys.stdin.read().split():\n    \
@@ -236,4 +239,32 @@ fn a_plan_takes_the_command_that_warms_up_what_the_store_does_not() {
         "{keys}"
     );
     assert_same(&source, &root);
+}
+
+#[test]
+fn lifecycle_rules_select_the_packs_of_contents_and_nothing_else() {
+    // The oracle: the objects that a backup itself puts into the class.
+    let cold = Cold::new("GLACIER", "");
+    let printed = cold.ok(&["store", "lifecycle", "--class", "DEEP_ARCHIVE", "--after-days", "90"]).stdout;
+    let printed: serde_json::Value = serde_json::from_str(&printed).unwrap();
+    let rules = printed["Rules"].as_array().unwrap();
+    let transition = serde_json::json!([{ "Days": 90, "StorageClass": "DEEP_ARCHIVE" }]);
+    assert!(rules.iter().all(|rule| rule["Transitions"] == transition && rule["Status"] == "Enabled"));
+    let selecting = |key: &str| {
+        rules.iter().filter(|rule| key.starts_with(rule["Filter"]["Prefix"].as_str().unwrap())).count()
+    };
+    let archived = cold.fake.classes();
+    assert!(!archived.is_empty() && archived.iter().all(|(key, _)| selecting(key) == 1), "{archived:?}");
+    for byte in 0..=u8::MAX {
+        let name = lifeboat::base::ids::PackName([byte; 16]);
+        let key = format!("pre/fix/{}", lifeboat::pack::reader::pack_key(&name));
+        assert_eq!(selecting(&key), usize::from(!lifeboat::pack::reader::is_meta_name(&name)), "{key}");
+    }
+    for key in ["config", "index/1f", "keys/a.age", "snapshots/web1/1f", "epochs/00000001"] {
+        assert_eq!(selecting(&format!("pre/fix/{key}")), 0, "{key}");
+    }
+    assert_eq!(selecting("other/packs/1f/1f"), 0);
+    for words in [&["/backup/repo"][..], &["--class", "STANDARD_IA", "--after-days", "7"]] {
+        assert_eq!(cold.run(&[&["store", "lifecycle"], words].concat()).status, Some(2), "{words:?}");
+    }
 }

@@ -1,5 +1,6 @@
-//! `lifeboat store`: tests a store, and prints the rights that a role needs.
+//! `lifeboat store`: tests a store, and prints the rights and the lifecycle rules that a bucket needs.
 
+mod lifecycle;
 mod policy;
 mod probe;
 
@@ -42,6 +43,8 @@ pub enum Command {
             "The rights for people who restore and manage keys.",
     })]
     Policy(PolicyArgs),
+
+    Lifecycle(lifecycle::Args),
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -84,5 +87,6 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
     match command {
         Command::Probe(args) => probe::run(args, context),
         Command::Policy(args) => policy::run(args, context),
+        Command::Lifecycle(args) => lifecycle::run(args, context),
     }
 }
