@@ -9,8 +9,8 @@ use std::ffi::OsString;
 
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
-use crate::cli::commands;
 use crate::cli::global::{GLOBAL_HEADING, GlobalArgs};
+use crate::cli::{commands, other_tools};
 
 const ABOUT: &str = "Encrypted, deduplicated backups, and restores that can be relied on";
 
@@ -27,12 +27,13 @@ snapshots, but can neither read old ones nor delete any.";
     about = ABOUT,
     long_about = LONG_ABOUT,
     after_help = examples! {
-        "lifeboat init --repo /backup/repo": "Make a repository and ask for its passphrase.",
+        "lifeboat setup": "Answer a few questions; this machine is then backed up regularly.",
+        "lifeboat status": "See whether everything is backed up.",
+        "lifeboat restore latest:/etc --target /tmp/etc": "Restore one directory from the newest snapshot.",
+        "lifeboat rescue --target /mnt/new": "Bring lost machines back; `lifeboat man disaster` is the guide.",
+        "lifeboat init --repo /backup/repo": "Without `setup`: make a repository, and ask for its passphrase.",
         "lifeboat backup /etc /home --repo /backup/repo":
-            "Back up two directories; the next run reads only what has changed.",
-        "lifeboat snapshots --repo /backup/repo": "List the snapshots.",
-        "lifeboat restore latest:/etc --target /tmp/etc --repo /backup/repo":
-            "Restore one directory from the newest snapshot.",
+            "Back up two directories into it; the next run reads only what has changed.",
         "lifeboat demo": "Try everything in a temporary directory.",
     },
     max_term_width = 100,
@@ -55,7 +56,31 @@ const OPTIONS_ELSEWHERE: &str = "`lifeboat help options` lists the options that 
 /// because there are so many.
 pub fn parser() -> clap::Command {
     let hidden = |arg: &clap::Arg| arg.get_help_heading() == Some(GLOBAL_HEADING);
-    brief(Cli::command()).mut_args(|arg| if hidden(&arg) { arg.hide(true) } else { arg })
+    let root = brief(Cli::command()).mut_args(|arg| if hidden(&arg) { arg.hide(true) } else { arg });
+    let template = help_template(&root);
+    root.help_template(template)
+}
+
+/// The layout of the main help. Clap knows one list of commands, so each heading's is rendered by itself.
+fn help_template(root: &clap::Command) -> String {
+    let style = root.get_styles().get_header();
+    let width = root.get_subcommands().map(|command| command.get_name().len()).max().unwrap_or(0);
+    let row = |command: &clap::Command| {
+        let padded = clap::Command::new(format!("{:width$}", command.get_name()));
+        padded.about(command.get_about().cloned().unwrap_or_default())
+    };
+    let mut template = "{about-with-newline}\n{usage-heading} {usage}\n\n".to_owned();
+    for (heading, names) in HEADINGS {
+        let commands = names.iter().filter_map(|name| root.find_subcommand(name.to_ascii_lowercase()));
+        let list = clap::Command::new("lifeboat")
+            .subcommands(commands.filter(|command| !command.is_hide_set()).map(row))
+            .disable_help_subcommand(true)
+            .max_term_width(100)
+            .help_template("{subcommands}")
+            .render_help();
+        template += &format!("{style}{heading}:{style:#}\n{}\n\n", list.ansi().to_string().trim_end());
+    }
+    template + &format!("{style}Options:{style:#}\n{{options}}{{after-help}}")
 }
 
 fn brief(command: clap::Command) -> clap::Command {
@@ -80,25 +105,29 @@ pub fn parse(typed: Vec<OsString>) -> Result<Cli, clap::Error> {
         parsed => return parsed,
     }
     let mut parser = parser();
-    let mut matches = parser.try_get_matches_from_mut(typed)?;
+    let parsed = parser.try_get_matches_from_mut(&typed);
+    let mut matches = parsed.map_err(|error| other_tools::explain(error, &typed, &parser))?;
     Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut parser))
 }
 
-/// Defines the enum of all commands, with a way to build the parser of just one.
+/// Defines the enum of all commands, their headings in the help, and a way to build the parser of just one.
 macro_rules! commands {
-    ($($(#[doc = $help:literal])? $name:ident($arguments:ty) $(: $group:ident)?,)*) => {
+    ($($heading:literal { $($(#[doc = $help:literal])? $name:ident($arguments:ty) $(: $group:ident)?,)* })*) => {
         /// Every command. Its help text and options are in its own `Args`.
         #[derive(Debug, Subcommand)]
         pub enum Command {
-            $($(#[doc = $help])? $(#[command($group)])? $name($arguments),)*
+            $($($(#[doc = $help])? $(#[command($group)])? $name($arguments),)*)*
         }
+
+        /// Each heading, with the variants of `Command` that stand under it.
+        const HEADINGS: &[(&str, &[&str])] = &[$(($heading, &[$(stringify!($name)),*])),*];
 
         impl Command {
             fn definition(name: &str) -> Option<clap::Command> {
-                $(if name == stringify!($name).to_ascii_lowercase() {
+                $($(if name == stringify!($name).to_ascii_lowercase() {
                     let augment = commands!(@augment $arguments $(, $group)?);
                     return Some(augment(clap::Command::new(name.to_owned())));
-                })*
+                })*)*
                 None
             }
         }
@@ -108,64 +137,76 @@ macro_rules! commands {
 }
 
 commands! {
-    Setup(Box<commands::setup::Args>),
-    Init(commands::init::Args),
-    Backup(Box<commands::backup::Args>),
-    Snapshots(commands::snapshots::Args),
-    Ls(commands::ls::Args),
-    Cat(commands::cat::Args),
-    Dump(commands::dump::Args),
-    Find(commands::find::Args),
-    Diff(commands::diff::Args),
-    Stats(commands::stats::Args),
-    Restore(Box<commands::restore::Args>),
-    /// List the database dumps of a snapshot, and load them
-    Database(commands::database::Command): subcommand,
-    Check(commands::check::Args),
-    Forget(Box<commands::forget::Args>),
-    Protect(commands::protect::Args),
-    Undelete(commands::undelete::Args),
-    Prune(commands::prune::Args),
-    Repair(commands::repair::Args),
-    Copy(Box<commands::copy::Args>),
-    Rewrite(commands::rewrite::Args),
-    /// Manage the keys that open the repository
-    Key(commands::key::Command): subcommand,
-    /// Test a repository's store, and print the rights that a role needs there
-    Store(commands::store::Command): subcommand,
-    /// Manage the replicas of a repository on several stores
-    Replica(commands::replica::Command): subcommand,
-    /// Keep the objects that snapshots need locked (S3 Object Lock), and report those that are not
-    Lock(commands::lock::Command): subcommand,
-    Recover(commands::recover::Args),
-    Bootstrap(commands::bootstrap::Args),
-    /// Make a recovery kit for starting on an empty machine, and test it
-    Kit(commands::kit::Command): subcommand,
-    /// Send notifications, and see who acknowledged them
-    Notify(commands::notify::Command): subcommand,
-    Watch(commands::watch::Args),
-    Status(commands::status::Args),
-    /// Report the state of all backups to Prometheus, Nagios or Zabbix
-    Monitor(commands::monitor::Command): subcommand,
-    /// Run a recovery step by step, with approvals and a journal
-    Runbook(commands::runbook::Command): subcommand,
-    /// Examine a machine: disks, boot loader, packages, services, accounts
-    System(commands::system::Command): subcommand,
-    /// Check the configuration file, and store a copy in the repository
-    Config(commands::config::Command): subcommand,
-    /// Plan restores: build, review and apply them step by step
-    Plan(commands::plan::Command): subcommand,
-    Drill(Box<commands::drill::Args>),
-    Rescue(commands::rescue::Args),
-    /// Run backups, checks and drills automatically
-    Schedule(commands::schedule::Command): subcommand,
-    /// Rehearse restores in a CI system
-    Ci(commands::ci::Command): subcommand,
-    Help(commands::help::Args),
-    Completions(commands::completions::Args),
-    Man(commands::man::Args),
-    Demo(commands::demo::Args),
-    Version(commands::version::Args),
+    "Set up and back up" {
+        Setup(Box<commands::setup::Args>),
+        Init(commands::init::Args),
+        Backup(Box<commands::backup::Args>),
+        /// Run backups, checks and drills automatically
+        Schedule(commands::schedule::Command): subcommand,
+        /// Check the configuration file, and store a copy in the repository
+        Config(commands::config::Command): subcommand,
+        /// Manage the keys that open the repository
+        Key(commands::key::Command): subcommand,
+        /// Make a recovery kit for starting on an empty machine, and test it
+        Kit(commands::kit::Command): subcommand,
+    }
+    "Look into snapshots" {
+        Snapshots(commands::snapshots::Args),
+        Ls(commands::ls::Args),
+        Cat(commands::cat::Args),
+        Dump(commands::dump::Args),
+        Find(commands::find::Args),
+        Diff(commands::diff::Args),
+        Stats(commands::stats::Args),
+        /// Examine a machine: disks, boot loader, packages, services, accounts
+        System(commands::system::Command): subcommand,
+    }
+    "Restore" {
+        Restore(Box<commands::restore::Args>),
+        Rescue(commands::rescue::Args),
+        /// List the database dumps of a snapshot, and load them
+        Database(commands::database::Command): subcommand,
+        Bootstrap(commands::bootstrap::Args),
+        /// Plan restores: build, review and apply them step by step
+        Plan(commands::plan::Command): subcommand,
+        /// Run a recovery step by step, with approvals and a journal
+        Runbook(commands::runbook::Command): subcommand,
+    }
+    "Check and monitor" {
+        Status(commands::status::Args),
+        Check(commands::check::Args),
+        Drill(Box<commands::drill::Args>),
+        /// Rehearse restores in a CI system
+        Ci(commands::ci::Command): subcommand,
+        Watch(commands::watch::Args),
+        /// Report the state of all backups to Prometheus, Nagios or Zabbix
+        Monitor(commands::monitor::Command): subcommand,
+        /// Send notifications, and see who acknowledged them
+        Notify(commands::notify::Command): subcommand,
+    }
+    "Maintain the repository" {
+        Forget(Box<commands::forget::Args>),
+        Protect(commands::protect::Args),
+        Undelete(commands::undelete::Args),
+        Prune(commands::prune::Args),
+        Repair(commands::repair::Args),
+        Recover(commands::recover::Args),
+        Copy(Box<commands::copy::Args>),
+        Rewrite(commands::rewrite::Args),
+        /// Manage the replicas of a repository on several stores
+        Replica(commands::replica::Command): subcommand,
+        /// Keep the objects that snapshots need locked (S3 Object Lock), and report those that are not
+        Lock(commands::lock::Command): subcommand,
+        /// Test a repository's store, and print a bucket's policies and lifecycle rules
+        Store(commands::store::Command): subcommand,
+    }
+    "About Lifeboat" {
+        Demo(commands::demo::Args),
+        Help(commands::help::Args),
+        Man(commands::man::Args),
+        Completions(commands::completions::Args),
+        Version(commands::version::Args),
+    }
 }
 
 #[cfg(test)]

@@ -28,6 +28,7 @@ pub mod manual_files;
 mod missing_jobs;
 pub mod notifying;
 pub mod opening;
+mod other_tools;
 pub mod output;
 mod plain_manual;
 pub mod progress;

@@ -247,6 +247,50 @@ fn help_shows_what_is_a_commands_own_and_where_the_rest_is() {
 }
 
 #[test]
+fn every_command_stands_under_one_of_a_few_headings() {
+    let sandbox = Sandbox::new();
+    let root = <lifeboat::cli::args::Cli as clap::CommandFactory>::command();
+    let visible: Vec<&str> =
+        root.get_subcommands().filter(|one| !one.is_hide_set()).map(|one| one.get_name()).collect();
+    for word in ["--help", "-h", "help"] {
+        let help = sandbox.run(&[word]).stdout;
+        let lists = help.split("\n\n").skip_while(|part| !part.starts_with("Usage:")).skip(1);
+        let lists: Vec<&str> = lists.take_while(|part| !part.starts_with("Options:")).collect();
+        assert!((5..=6).contains(&lists.len()), "{help}");
+        assert!(lists.iter().all(|list| list.lines().next().unwrap().ends_with(':')), "{help}");
+        let rows = lists.iter().flat_map(|list| list.lines()).filter_map(|line| line.strip_prefix("  "));
+        let listed: Vec<&str> =
+            rows.filter_map(|row| row.split(' ').next()).filter(|name| !name.is_empty()).collect();
+        assert_eq!(listed, visible, "{help}");
+        assert!(help.contains("\n  lifeboat setup\n") && help.contains("\n  lifeboat rescue "), "{help}");
+    }
+}
+
+#[test]
+fn commands_of_other_tools_get_a_pointer_to_ours() {
+    let sandbox = Sandbox::new();
+    for (words, ours) in [
+        (&["mount", "/mnt"][..], "`lifeboat restore`"),
+        (&["-r", "/backup", "unlock"], "no locks"),
+        (&["tag", "--add", "x"], "`lifeboat rewrite "),
+        (&["list", "snapshots"], "`lifeboat snapshots`"),
+        (&["repair", "snapshots"], "`lifeboat repair --snapshots`"),
+        (&["help", "rebuild-index"], "`lifeboat repair`"),
+    ] {
+        let run = sandbox.run(words);
+        assert!(run.status == Some(2) && run.stderr.contains(ours), "{words:?} {run:?}");
+        assert!(!run.stderr.contains("similar"), "{run:?}");
+    }
+    let run = sandbox.run(&["plan", "mount"]);
+    assert!(run.status == Some(2) && !run.stderr.contains("mounted"), "{run:?}");
+}
+
+#[test]
+fn the_program_contains_the_specification_of_the_format() {
+    assert_eq!(Sandbox::new().run(&["man", "format"]).stdout, include_str!("../../docs/FORMAT.md"));
+}
+
+#[test]
 fn a_service_without_a_home_directory_uses_the_directories_of_its_unit() {
     let sandbox = Sandbox::new();
     let service = |words: &[&str]| {

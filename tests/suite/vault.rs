@@ -331,6 +331,14 @@ fn a_directory_has_no_past() {
     assert!(run.status == Some(2) && run.stderr.contains("needs an S3 bucket with versioning"), "{run:?}");
     let run = sandbox.run(&["recover", "--repo", "repo", "--as-of", "2026-01-01"]);
     assert!(run.status == Some(2) && run.stderr.contains("versioning"), "{run:?}");
+    for words in [&["recover", "--repo", "repo"][..], &["recover"]] {
+        let run = sandbox.run(words);
+        assert_eq!(run.status, Some(2), "{run:?}");
+        assert!(
+            run.stderr.contains("`lifeboat rescue`") && run.stderr.contains("`lifeboat restore`"),
+            "{run:?}"
+        );
+    }
 }
 
 #[test]

@@ -5,6 +5,7 @@ use clap::Args as _;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
 use crate::cli::global::GlobalArgs;
+use crate::cli::other_tools;
 use crate::schema::mistake::nearest;
 use crate::text::style::Style;
 
@@ -47,8 +48,10 @@ fn find(words: &[String], mut command: clap::Command) -> Result<clap::Command, F
         let Some(next) = command.find_subcommand(word) else {
             let names = command.get_subcommands().map(clap::Command::get_name);
             let meant = nearest(word, names).map(|name| format!("did you mean `{name}`? "));
-            return Err(Failure::usage(format!("there is no command `{}`", words.join(" ")))
-                .hint(format!("{}`lifeboat help` lists them", meant.unwrap_or_default())));
+            let guess = format!("{}`lifeboat help` lists them", meant.unwrap_or_default());
+            let typed = words.join(" ");
+            let hint = other_tools::pointer(&typed).map_or(guess, str::to_owned);
+            return Err(Failure::usage(format!("there is no command `{typed}`")).hint(hint));
         };
         command = next.clone();
     }

@@ -14,13 +14,17 @@ use crate::text::escape;
 /// The script that restores without Lifeboat. Embedded so that it can always be saved with the key.
 pub const RESTORE_SCRIPT: &str = include_str!("../../../fixtures/restore.py");
 
+/// The specification of the repository format. It is printed as it is written, for those who build a reader.
+const FORMAT: &str = include_str!("../../../docs/FORMAT.md");
+
 /// Print a manual page, or write all of them
 ///
 /// Prints a manual page or a guide as text, or writes all pages to a directory. It needs no other program:
 /// in a disaster there may be neither `man` nor the internet.
 ///
 /// Guides: disaster, kits, rebuild, databases, runbooks, plans, drills, replicas, object-lock, cold-storage,
-/// keys, retention, copies, checks, notifications, monitoring, scheduling, json.
+/// keys, retention, copies, checks, notifications, monitoring, scheduling, json. `format` is the
+/// specification of the repository format, in Markdown.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat man disaster": "Read what to do first when everything is lost.",
@@ -57,6 +61,13 @@ fn print(words: &[String], wants_roff: bool, pages: &[Page], context: &Context) 
         return context.output.text(RESTORE_SCRIPT);
     }
     let wanted = wanted.strip_prefix("lifeboat-").unwrap_or(&wanted);
+    if wanted.trim_end_matches(".md").eq_ignore_ascii_case("format") {
+        return if wants_roff {
+            Err(Failure::usage("the specification of the format is Markdown").hint("leave out --roff"))
+        } else {
+            context.output.text(FORMAT)
+        };
+    }
     let page = pages.iter().find(|page| {
         let name = page.name.as_str();
         name == wanted
@@ -64,7 +75,7 @@ fn print(words: &[String], wants_roff: bool, pages: &[Page], context: &Context) 
             || (wanted.is_empty() && name == "lifeboat")
     });
     let Some(page) = page else {
-        let names = pages.iter().map(|page| page.name.trim_start_matches("lifeboat-"));
+        let names = pages.iter().map(|page| page.name.trim_start_matches("lifeboat-")).chain(["format"]);
         let failure = Failure::usage(format!("there is no manual page `{wanted}`"));
         return Err(failure.hint(match nearest(wanted, names) {
             Some(name) => format!("did you mean `{name}`?"),

@@ -19,8 +19,13 @@ use crate::text::{escape, format};
 /// Maximum number of objects listed by name without `--verbose`.
 const SHOWN: usize = 10;
 const NAMED_MAX: usize = 100_000;
+/// For those who took this command for the one that gets data out of the repository.
+const OTHER_COMMANDS: &str = "to get your data back, use `lifeboat rescue` for whole machines, or `lifeboat restore` for files; \
+                              `recover` only undoes damage to the repository itself, in an S3 bucket with versioning";
 
-/// Recover objects that were deleted or overwritten since a given time
+/// Undo deletions and overwrites in a repository whose bucket keeps versions
+///
+/// This mends the repository. To get your data out of it, use `lifeboat rescue` or `lifeboat restore`.
 ///
 /// In a bucket that keeps versions, stolen credentials of a writer can hide objects, but not destroy them.
 /// This command shows what has happened to a repository since the time given by --as-of. With --apply it
@@ -58,7 +63,8 @@ pub struct Args {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
-    let choice = RepositoryChoice { as_of: None, ..context.repository(None)? };
+    let choice = context.repository(None).inspect_err(|_| context.output.note(OTHER_COMMANDS))?;
+    let choice = RepositoryChoice { as_of: None, ..choice };
     let chosen = chosen(args, context, &choice)?;
     let Some(time) = context.global.as_of else { return ask_for_time(context, &chosen) };
     let (places, compared) = compare_all(context, chosen, time)?;
@@ -80,12 +86,18 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 
 /// Suggests a value for the missing `--as-of`.
 fn ask_for_time(context: &Context, places: &[Place]) -> CommandResult {
-    let mut times = Vec::new();
+    let (mut times, mut has_versions) = (Vec::new(), false);
     for place in places {
+        // A bucket whose versioning is suspended may still have old versions.
         times.extend(recover::before_losses(place)?);
+        has_versions |= may_keep_versions(place)?;
+    }
+    if times.is_empty() && !has_versions {
+        return Err(no_versions());
     }
     let Some(time) = times.into_iter().min() else {
         context.output.text("no config, key slot or snapshot was deleted or overwritten\n")?;
+        context.output.note(OTHER_COMMANDS);
         return Ok(Outcome::Done);
     };
     let time = format::rfc3339(time);
@@ -133,12 +145,7 @@ fn chosen(args: &Args, context: &Context, choice: &RepositoryChoice) -> Result<V
     let all = places.len();
     places.retain(|place| place.client.store().vault().is_some());
     if places.is_empty() {
-        return Err(Failure::usage(
-            "no store of this repository keeps versions, so nothing can be brought back",
-        )
-        .hint(
-            "that needs an S3 bucket with versioning; `lifeboat store probe` shows whether it is enabled",
-        ));
+        return Err(no_versions());
     }
     if places.len() < all {
         context.output.warn("warning: replicas that keep no versions are left out");
@@ -152,12 +159,21 @@ fn no_repository_at(place: &Place, time: Timestamp) -> Failure {
         .hint("name a later time; times without a zone are those of this machine")
 }
 
+fn no_versions() -> Failure {
+    Failure::usage("no store of this repository keeps versions, so nothing can be brought back")
+        .hint(OTHER_COMMANDS)
+}
+
+/// False if the store is known to keep no versions.
+fn may_keep_versions(place: &Place) -> Result<bool, Failure> {
+    let Some(vault) = place.client.store().vault() else { return Ok(false) };
+    Ok(place.client.finish(vault.guard())?.versioning != Some(false))
+}
+
 fn warn_without_versions(context: &Context, place: &Place) -> Result<(), Failure> {
-    let Some(vault) = place.client.store().vault() else { return Ok(()) };
-    let guard = place.client.finish(vault.guard())?;
-    if guard.versioning == Some(false) {
+    if !may_keep_versions(place)? {
         context.output.warning(&format!(
-            "{} keeps no versions now: data deleted since then is lost",
+            "{} keeps no versions now: data deleted since then is lost; {OTHER_COMMANDS}",
             place.client.location()
         ));
     }

@@ -1,0 +1,72 @@
+//! Tells people who type a command of restic or borg what does the same here.
+//!
+//! These are pointers, not aliases: the options and the effects differ too much to run the command instead.
+
+use std::ffi::OsString;
+
+use clap::error::{ContextKind, ContextValue};
+
+/// The words of each command, and what to use instead.
+const COMMANDS: &[(&[&str], &str)] = &[
+    (
+        &["mount", "umount"],
+        "snapshots cannot be mounted; look into them with `lifeboat ls`, `lifeboat find` and `lifeboat cat`, and \
+         get files with `lifeboat restore`",
+    ),
+    (
+        &["unlock", "break-lock"],
+        "a repository has no locks, so a killed run leaves nothing to unlock; `lifeboat lock` is for S3 Object \
+         Lock",
+    ),
+    (&["tag"], "`lifeboat rewrite SNAPSHOT --tag NAME` adds a tag, and `--untag NAME` removes one"),
+    (
+        &["list"],
+        "`lifeboat snapshots` lists snapshots, `lifeboat ls` their files, `lifeboat key list` the keys",
+    ),
+    (&["rebuild-index", "repair index", "repair packs"], "`lifeboat repair` mends the index and the packs"),
+    (
+        &["repair snapshots"],
+        "`lifeboat repair --snapshots` replaces damaged snapshots with what is left of them",
+    ),
+    (
+        &["generate"],
+        "`lifeboat completions` prints completions, and `lifeboat man --directory DIR` writes the manual",
+    ),
+    (
+        &["options", "features"],
+        "`lifeboat help options` lists the options, `lifeboat man lifeboat.toml` the settings",
+    ),
+    (&["cache"], "the cache (~/.cache/lifeboat, or `--cache-dir`) may be deleted at any time"),
+    (
+        &["migrate"],
+        "`lifeboat copy` moves snapshots to another repository; `lifeboat version` shows the formats",
+    ),
+    (
+        &["self-update"],
+        "install the new version as you installed this one; `lifeboat version` shows which this is",
+    ),
+    (&["create"], "`lifeboat backup` takes a snapshot, and `lifeboat init` creates a repository"),
+    (&["extract"], "`lifeboat restore` restores files"),
+    (&["export-tar"], "`lifeboat dump` writes a tar archive"),
+    (&["info"], "`lifeboat stats` shows sizes, and `lifeboat status` the state of all backups"),
+    (&["delete", "compact"], "`lifeboat forget` removes snapshots, and `lifeboat prune` frees their space"),
+];
+
+/// What to use instead of `command`, such as `mount` or `repair index`.
+pub fn pointer(command: &str) -> Option<&'static str> {
+    COMMANDS.iter().find(|(names, _)| names.contains(&command)).map(|(_, pointer)| *pointer)
+}
+
+/// Replaces the parser's guess by a pointer, if the word that it refused belongs to another tool's command.
+pub fn explain(mut error: clap::Error, typed: &[OsString], root: &clap::Command) -> clap::Error {
+    let refused = error.get(ContextKind::InvalidSubcommand).or_else(|| error.get(ContextKind::InvalidArg));
+    let Some(ContextValue::String(refused)) = refused else { return error };
+    let before = typed.iter().skip(1).filter_map(|word| word.to_str()).take_while(|word| word != refused);
+    let mut words: Vec<&str> = before.filter(|word| root.find_subcommand(word).is_some()).collect();
+    words.push(refused);
+    if let Some(pointer) = pointer(&words.join(" ")) {
+        error.remove(ContextKind::SuggestedSubcommand);
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![pointer.into()]));
+    }
+    error
+}
