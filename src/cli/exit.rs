@@ -35,7 +35,7 @@ impl Deadline {
             let mut since: Option<Instant> = None;
             while !over.load(Ordering::Relaxed) {
                 if interrupt.is_set() && since.get_or_insert_with(Instant::now).elapsed() >= grace {
-                    std::process::exit(status.into());
+                    crate::sys::status_line::aside(|| std::process::exit(status.into()));
                 }
                 thread::sleep(Self::LOOK);
             }

@@ -1,6 +1,5 @@
 //! Opens a repository: its store, the identities, and the repository itself.
 
-use std::io::Write as _;
 use std::os::linux::net::SocketAddrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::os::unix::net::{SocketAddr, UnixListener};
@@ -38,7 +37,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
 use crate::sys::file::read_bounded;
 use crate::sys::meta::owners::Owners;
-use crate::sys::{process, terminal};
+use crate::sys::{process, status_line, terminal};
 use crate::text::{escape, format};
 
 const IDENTITY_MAX_BYTES: u64 = 1 << 20;
@@ -49,8 +48,7 @@ pub struct TerminalPrompts;
 
 impl Prompts for TerminalPrompts {
     fn message(&self, text: &str) {
-        // There is nowhere to report a failed write to standard error.
-        let _ = writeln!(std::io::stderr().lock(), "{}", escape::lines(text));
+        status_line::say(&escape::lines(text));
     }
 
     fn confirm(&self, text: &str, yes: &str, no: Option<&str>) -> Option<bool> {

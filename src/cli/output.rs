@@ -13,6 +13,7 @@ use crate::cli::environment::Environment;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::global::{ColorWhen, GlobalArgs};
 use crate::cli::progress::{Progress, ProgressOptions, width};
+use crate::sys::status_line::{Stdout, say};
 use crate::sys::terminal;
 use crate::text::escape;
 use crate::text::style::Style;
@@ -95,7 +96,7 @@ impl Output {
     /// Runs `write` on buffered standard output, then flushes. A closed pipe, as with `head`, is ignored: the
     /// command continues and exits with its usual status.
     pub fn write(&self, write: impl FnOnce(&mut dyn Write) -> io::Result<()>) -> CommandResult {
-        let mut out = BufWriter::with_capacity(64 << 10, io::stdout().lock());
+        let mut out = BufWriter::with_capacity(64 << 10, Stdout::lock());
         match write(&mut out).and_then(|()| out.flush()) {
             Err(error) if error.kind() != io::ErrorKind::BrokenPipe => Err(Failure::output(&error)),
             _ => Ok(Outcome::Done),
@@ -104,17 +105,16 @@ impl Output {
 
     /// Reports a failure after which the command continues.
     pub fn failure(&self, failure: &Failure) {
-        // If neither stream can be written, the exit status still reports the failure.
-        let _ = io::stderr().lock().write_all(failure.for_people().as_bytes());
+        say(failure.for_people().trim_end_matches('\n'));
         if self.json {
-            let _ = writeln!(io::stdout().lock(), "{}", failure.for_scripts());
+            // If it cannot be written, the exit status still reports the failure.
+            let _ = writeln!(Stdout::lock(), "{}", failure.for_scripts());
         }
     }
 
     /// Prints a warning, even with `--quiet`.
     pub fn warn(&self, text: &str) {
-        // There is nowhere to report a failed write to standard error.
-        let _ = writeln!(io::stderr().lock(), "lifeboat: {}", self.error_style.yellow(text));
+        say(&format!("lifeboat: {}", self.error_style.yellow(text)));
     }
 
     /// Like `warn`, but escapes `text` and prefixes it with "warning: ".
@@ -125,8 +125,7 @@ impl Output {
     /// Prints a note to standard error, unless `--quiet` was given.
     pub fn note(&self, text: &str) {
         if !self.quiet {
-            // There is nowhere to report a failed write to standard error.
-            let _ = writeln!(io::stderr().lock(), "{text}");
+            say(text);
         }
     }
 }

@@ -6,22 +6,21 @@
 
 use std::collections::VecDeque;
 use std::fmt::Write as _;
-use std::io::Write as _;
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use unicode_width::UnicodeWidthStr;
 
 use crate::base::monitor::{Event, Monitor};
+use crate::store::counters::Counters;
+use crate::sys::status_line::{StatusLine, say};
 use crate::sys::terminal;
 use crate::text::style::Style;
 use crate::text::table::{Shrink, fit};
 use crate::text::{escape, format};
 
-/// The whole line is composed here; the library only draws it.
-const TEMPLATE: &str = "{line}";
 /// Interval between two redraws.
 const TICK: Duration = Duration::from_millis(100);
 /// The period over which the rate is measured.
@@ -43,7 +42,8 @@ pub struct ProgressOptions {
 pub struct Progress {
     options: ProgressOptions,
     state: Arc<State>,
-    bar: Option<ProgressBar>,
+    /// The thread that draws, until the display is finished.
+    drawer: Mutex<Option<JoinHandle<()>>>,
     warnings: Mutex<Warnings>,
 }
 
@@ -60,6 +60,26 @@ struct State {
     bytes: AtomicU64,
     total_bytes: AtomicU64,
     words: Mutex<Words>,
+    traffic: OnceLock<Traffic>,
+    /// True while the run only waits for its uploads.
+    is_uploading: AtomicBool,
+    is_over: AtomicBool,
+}
+
+/// What the run has sent to its stores. It moves between acknowledgements, which come a pack at a time.
+#[derive(Debug)]
+struct Traffic {
+    counters: Arc<Counters>,
+    /// The counter's value when the run began.
+    before_bytes: u64,
+    /// To how many stores each byte is sent.
+    stores: u64,
+}
+
+impl Traffic {
+    fn sent_bytes(&self) -> u64 {
+        self.counters.read().sent_bytes.saturating_sub(self.before_bytes) / self.stores.max(1)
+    }
 }
 
 /// State that rarely changes, or is read only when drawing.
@@ -73,8 +93,14 @@ struct Words {
 impl Progress {
     pub fn new(options: ProgressOptions) -> Self {
         let state = Arc::new(State::default());
-        let bar = options.draw.then(|| start_bar(Arc::clone(&state)));
-        Self { options, state, bar, warnings: Mutex::default() }
+        let drawer = options.draw.then(|| start_drawing(Arc::clone(&state))).flatten();
+        Self { options, state, drawer: Mutex::new(drawer), warnings: Mutex::default() }
+    }
+
+    /// Also shows what is sent from now on, to each of `stores` object stores.
+    pub fn watch_traffic(&self, counters: &Arc<Counters>, stores: u64) {
+        let before_bytes = counters.read().sent_bytes;
+        self.state.traffic.get_or_init(|| Traffic { counters: Arc::clone(counters), before_bytes, stores });
     }
 
     /// Clears the line and returns the warnings.
@@ -84,18 +110,11 @@ impl Progress {
     }
 
     fn clear(&self) {
-        if let Some(bar) = &self.bar {
-            bar.finish_and_clear();
-        }
-    }
-
-    /// Writes a line above the progress line.
-    fn say(&self, line: &str) {
-        // If standard error cannot be written, there is nowhere to report the failure.
-        let write = || drop(writeln!(std::io::stderr().lock(), "{line}"));
-        match &self.bar {
-            Some(bar) => bar.suspend(write),
-            None => write(),
+        self.state.is_over.store(true, Ordering::Release);
+        if let Some(drawer) = lock(&self.drawer).take() {
+            drawer.thread().unpark();
+            // A panic in that thread has been reported, and must not end the command.
+            let _ = drawer.join();
         }
     }
 }
@@ -107,16 +126,22 @@ impl Drop for Progress {
 }
 
 impl Monitor for Progress {
+    fn is_watched(&self) -> bool {
+        self.options.draw
+    }
+
     fn event(&self, event: Event<'_>) {
         match event {
-            Event::Stage(stage) => {
-                let mut words = lock(&self.state.words);
-                words.stage = escape::text(stage).into_owned();
-                words.current.clear();
-                words.rate = Rate::default();
-                self.state.files.store(0, Ordering::Relaxed);
-                self.state.bytes.store(0, Ordering::Relaxed);
-                self.state.total_bytes.store(0, Ordering::Relaxed);
+            Event::Stage(stage) => self.state.begin(stage),
+            Event::Uploaded { bytes, total_bytes } => {
+                if !self.state.is_uploading.load(Ordering::Relaxed) {
+                    self.state.begin("uploading");
+                }
+                // Under the lock, so that no line is composed from half of this.
+                let _words = lock(&self.state.words);
+                self.state.is_uploading.store(true, Ordering::Relaxed);
+                self.state.bytes.store(bytes, Ordering::Relaxed);
+                self.state.total_bytes.store(total_bytes, Ordering::Relaxed);
             }
             Event::Total { bytes, .. } => self.state.total_bytes.store(bytes, Ordering::Relaxed),
             Event::Advance { files, bytes } => {
@@ -125,7 +150,7 @@ impl Monitor for Progress {
             }
             Event::Current(name) => {
                 // If the lock is busy, skip the update: any recent file name will do.
-                if self.bar.is_some()
+                if self.options.draw
                     && let Ok(mut words) = self.state.words.try_lock()
                 {
                     words.current.clear();
@@ -139,9 +164,9 @@ impl Monitor for Progress {
                     warnings.kept.push(text.to_owned());
                 }
                 drop(warnings);
-                self.say(&format!("{} {}", self.options.style.yellow("warning:"), escape::text(text)));
+                say(&format!("{} {}", self.options.style.yellow("warning:"), escape::text(text)));
             }
-            Event::Detail(text) if self.options.details => self.say(&escape::text(text)),
+            Event::Detail(text) if self.options.details => say(&escape::text(text)),
             // Only a `Listener` uses these.
             Event::Detail(_) | Event::Unusable(..) => {}
         }
@@ -159,31 +184,45 @@ fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-fn start_bar(state: Arc<State>) -> ProgressBar {
-    let begin = Instant::now();
-    let line = move |_: &indicatif::ProgressState, out: &mut dyn std::fmt::Write| {
-        let width = width(true, terminal::width_columns()).unwrap_or(80);
-        // If drawing fails, there is nowhere to report it.
-        let _ = out.write_str(&state.line(begin.elapsed(), width));
+/// Starts the thread that draws; without one, the command runs without a display.
+fn start_drawing(state: Arc<State>) -> Option<JoinHandle<()>> {
+    let (line, begun) = (StatusLine::open(), Instant::now());
+    let draw = move || {
+        while !state.is_over.load(Ordering::Acquire) {
+            let width = width(true, terminal::width_columns()).unwrap_or(80);
+            line.draw(&state.line(begun.elapsed(), width));
+            thread::park_timeout(TICK);
+        }
     };
-    let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr_with_hz(10));
-    // The template is constant, and a test checks that it is valid.
-    if let Ok(style) = ProgressStyle::with_template(TEMPLATE) {
-        bar.set_style(style.with_key("line", line));
-    }
-    bar.enable_steady_tick(TICK);
-    bar
+    thread::Builder::new().spawn(draw).ok()
 }
 
 impl State {
+    fn begin(&self, stage: &str) {
+        *lock(&self.words) = Words { stage: escape::text(stage).into_owned(), ..Words::default() };
+        self.is_uploading.store(false, Ordering::Relaxed);
+        for counter in [&self.files, &self.bytes, &self.total_bytes] {
+            counter.store(0, Ordering::Relaxed);
+        }
+    }
+
     /// The line to draw at `now`, shorter than `width`, so that the cursor does not wrap.
     fn line(&self, now: Duration, width: usize) -> String {
-        let files = self.files.load(Ordering::Relaxed);
-        let bytes = self.bytes.load(Ordering::Relaxed);
-        let total = self.total_bytes.load(Ordering::Relaxed);
         let mut words = lock(&self.words);
+        let files = self.files.load(Ordering::Relaxed);
+        let mut bytes = self.bytes.load(Ordering::Relaxed);
+        let total = self.total_bytes.load(Ordering::Relaxed);
+        if words.stage.is_empty() && files == 0 && bytes == 0 {
+            return String::new();
+        }
+        let mut sent = self.traffic.get().map_or(0, Traffic::sent_bytes);
+        if self.is_uploading.load(Ordering::Relaxed) {
+            // The traffic includes other objects and retries, so only acknowledgements complete the upload.
+            bytes = bytes.max(std::mem::take(&mut sent).min(total.saturating_sub(1)));
+        }
         let per_second = words.rate.sample(now, bytes);
-        let mut line = words.stage.clone();
+        // The clock shows that the command lives while nothing else moves.
+        let mut line = format!("{}:{:02} {}", now.as_secs() / 60, now.as_secs() % 60, words.stage);
         // Writing to a string cannot fail.
         if total > 0 {
             let percent = (u128::from(bytes) * 100 / u128::from(total)).min(100);
@@ -198,6 +237,9 @@ impl State {
             let left = Duration::from_secs((total - bytes).div_ceil(per_second));
             let _ = write!(line, "  {} left", format::duration(left));
         }
+        if sent > 0 {
+            let _ = write!(line, "  {} sent", format::size(sent));
+        }
         if files > 0 {
             let _ = write!(line, "  {}", format::counted(files, "file", "files"));
         }
@@ -210,21 +252,26 @@ impl State {
     }
 }
 
-/// Bytes per second over the last few seconds.
+/// Bytes per second over the last few seconds in which something moved. On a slow link, progress comes in
+/// steps that are further apart than that: the pause before a step counts too.
 #[derive(Debug, Default)]
 struct Rate {
+    /// Each time at which the count of bytes had changed.
     samples: VecDeque<(Duration, u64)>,
 }
 
 impl Rate {
     /// Records that `bytes` were done at `now`, and returns the rate.
     fn sample(&mut self, now: Duration, bytes: u64) -> u64 {
-        self.samples.push_back((now, bytes));
-        while self.samples.len() > 2 && now.saturating_sub(self.samples[0].0) > RATE_WINDOW {
+        if self.samples.back().is_none_or(|(_, before)| *before != bytes) {
+            self.samples.push_back((now, bytes));
+        }
+        let changed = self.samples[self.samples.len() - 1].0;
+        while self.samples.len() > 2 && changed.saturating_sub(self.samples[1].0) >= RATE_WINDOW {
             self.samples.pop_front();
         }
         let (then, before) = self.samples[0];
-        let milliseconds = now.saturating_sub(then).as_millis();
+        let milliseconds = changed.saturating_sub(then).max(now.saturating_sub(changed)).as_millis();
         let done = u128::from(bytes.saturating_sub(before)) * 1000;
         done.checked_div(milliseconds).and_then(|rate| u64::try_from(rate).ok()).unwrap_or(0)
     }
@@ -235,10 +282,9 @@ mod tests {
     use std::sync::atomic::Ordering;
     use std::time::Duration;
 
-    use indicatif::ProgressStyle;
     use unicode_width::UnicodeWidthStr;
 
-    use super::{Progress, ProgressOptions, Rate, TEMPLATE, WARNINGS_KEPT, width};
+    use super::{Progress, ProgressOptions, Rate, WARNINGS_KEPT, width};
     use crate::base::monitor::{Event, Monitor};
 
     fn running() -> Progress {
@@ -253,7 +299,7 @@ mod tests {
     #[test]
     fn the_line_tells_stage_share_rate_and_time_left() {
         let line = running().state.line(Duration::from_secs(2), 100);
-        assert_eq!(line, "restoring  40%  4.0 MiB of 10.0 MiB  2.0 MiB/s  3.0 s left  3 files");
+        assert_eq!(line, "0:02 restoring  40%  4.0 MiB of 10.0 MiB  2.0 MiB/s  3.0 s left  3 files");
     }
 
     #[test]
@@ -261,7 +307,7 @@ mod tests {
         let progress = running();
         progress.event(Event::Stage("scanning"));
         progress.event(Event::Advance { files: 1, bytes: 5 });
-        assert_eq!(progress.state.line(Duration::from_secs(2), 100), "scanning  5 B  1 file");
+        assert_eq!(progress.state.line(Duration::from_secs(2), 100), "0:02 scanning  5 B  1 file");
     }
 
     #[test]
@@ -294,15 +340,34 @@ mod tests {
     #[test]
     fn the_rate_forgets_what_is_long_ago() {
         let mut rate = Rate::default();
-        for second in 0..=20 {
+        for second in 0..=21 {
             rate.sample(Duration::from_secs(second), if second < 10 { 0 } else { (second - 10) * 100 });
         }
-        assert_eq!(rate.sample(Duration::from_secs(20), 1000), 100);
+        assert_eq!(rate.sample(Duration::from_secs(21), 1100), 100);
+    }
+
+    #[test]
+    fn the_rate_is_steady_between_distant_steps_and_falls_in_a_stall() {
+        let mut rate = Rate::default();
+        for second in 0..100 {
+            let measured = rate.sample(Duration::from_secs(second), second / 30 * 3000);
+            assert_eq!(measured, if second < 30 { 0 } else { 100 }, "{second}");
+        }
+        assert_eq!(rate.sample(Duration::from_secs(390), 9000), 10);
+    }
+
+    #[test]
+    fn the_line_follows_the_uploads_once_everything_is_read() {
+        let progress = running();
+        progress.event(Event::Uploaded { bytes: 0, total_bytes: 8 << 20 });
+        assert_eq!(progress.state.line(Duration::from_secs(60), 100), "1:00 uploading  0%  0 B of 8.0 MiB");
+        progress.event(Event::Uploaded { bytes: 2 << 20, total_bytes: 8 << 20 });
+        let line = progress.state.line(Duration::from_secs(62), 100);
+        assert_eq!(line, "1:02 uploading  25%  2.0 MiB of 8.0 MiB  1.0 MiB/s  6.0 s left");
     }
 
     #[test]
     fn many_threads_may_report_while_the_line_is_drawn() {
-        assert!(ProgressStyle::with_template(TEMPLATE).is_ok());
         let progress = Progress::new(ProgressOptions { draw: true, ..ProgressOptions::default() });
         progress.event(Event::Stage("testing"));
         progress.event(Event::Total { files: 4000, bytes: 4000 << 20 });

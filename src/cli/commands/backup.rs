@@ -387,6 +387,8 @@ fn back_up(
     let repository = opening::repository(context, job, Role::Writer)?;
     let client = repository.client().clone();
     let progress = context.output.progress();
+    let buckets = context.repository(job)?.replicas.iter().filter(|one| one.url.starts_with("s3://")).count();
+    progress.watch_traffic(&context.counters, buckets as u64);
     let engine = BackupContext { monitor: &progress, interrupt, clock: &SystemClock };
     let report = back_up_until_valid(args, context, &task, &repository, resolved, &engine)?;
     progress.finish();

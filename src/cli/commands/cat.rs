@@ -1,5 +1,5 @@
 //! `lifeboat cat`: prints files from a snapshot.
-use std::io::{self, BufWriter, Write as _};
+use std::io::{BufWriter, Write as _};
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
@@ -11,6 +11,7 @@ use crate::cli::choosing::FilterArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::values::{SnapshotPath, parse_snapshot_path};
+use crate::sys::status_line::Stdout;
 
 /// Print files from a snapshot
 ///
@@ -35,7 +36,7 @@ pub struct Args {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let opened = Opened::new(context, Role::Restorer, "reading files")?;
-    let mut out = BufWriter::with_capacity(1 << 20, io::stdout().lock());
+    let mut out = BufWriter::with_capacity(1 << 20, Stdout::lock());
     let mut outcome = Outcome::Done;
     for file in &args.files {
         if file.path.is_none() {

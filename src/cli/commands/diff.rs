@@ -16,6 +16,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::values::{DiffSide, parse_diff_side};
 use crate::repo::snapshot::Snapshot;
+use crate::sys::status_line::Stdout;
 use crate::text::{escape, format};
 
 /// Compare two snapshots, or a snapshot and the live tree
@@ -58,7 +59,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let path = path_of(old.path.as_deref())?;
     let options = DiffOptions { contents_only: !args.metadata, ..DiffOptions::default() };
     let json = context.output.json;
-    let mut out = BufWriter::new(io::stdout().lock());
+    let mut out = BufWriter::new(Stdout::lock());
     let mut see = |change: Change| write_change(&mut out, &change, json).map_err(BrowseError::Output);
     let reading = opened.reading()?;
     let result = match &args.new {

@@ -15,6 +15,7 @@ use crate::cli::choosing::FilterArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::values::{SnapshotPath, parse_snapshot_path};
+use crate::sys::status_line::Stdout;
 use crate::sys::terminal;
 use crate::text::{escape, format};
 
@@ -55,7 +56,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let reading = opened.reading()?;
     let report = match &args.output {
         None => {
-            let mut out = BufWriter::with_capacity(1 << 20, io::stdout().lock());
+            let mut out = BufWriter::with_capacity(1 << 20, Stdout::lock());
             dump::dump(&reading, &snapshot, &path, &mut out).and_then(|report| {
                 out.flush().map_err(BrowseError::Output)?;
                 Ok(report)

@@ -17,6 +17,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::values::{parse_size, parse_snapshot, parse_time};
 use crate::repo::choose::name::SnapshotName;
 use crate::repo::tree::EntryKind;
+use crate::sys::status_line::Stdout;
 use crate::text::{escape, format};
 
 /// Find files by name in snapshots
@@ -101,7 +102,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let opened = Opened::new(context, Role::Maintainer, "looking for files")?;
     let chosen = opened.snapshots(&args.snapshot, &args.filter)?;
     let everywhere = vec![PathBuf::from("/")];
-    let mut out = BufWriter::new(io::stdout().lock());
+    let mut out = BufWriter::new(Stdout::lock());
     let (mut found, mut near, mut unreadable) = (0, Vec::new(), Unreadable::default());
     for below in if args.below.is_empty() { &everywhere } else { &args.below } {
         let options = find_options(args, below)?;

@@ -1,5 +1,5 @@
 //! `lifeboat ls`: lists the contents of a snapshot.
-use std::io::{self, BufWriter, Write as _};
+use std::io::{BufWriter, Write as _};
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
@@ -12,6 +12,7 @@ use crate::cli::choosing::FilterArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::values::{SnapshotPath, parse_snapshot_path};
+use crate::sys::status_line::Stdout;
 
 /// List the contents of a snapshot
 ///
@@ -46,7 +47,7 @@ pub struct Args {
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let opened = Opened::new(context, Role::Maintainer, "listing files")?;
     let (snapshot, path) = opened.place(&args.snapshot, &args.filter, "ls")?;
-    let mut out = BufWriter::new(io::stdout().lock());
+    let mut out = BufWriter::new(Stdout::lock());
     let json = context.output.json;
     let mut is_empty = true;
     let mut see = |row: Row| {

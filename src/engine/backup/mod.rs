@@ -36,6 +36,7 @@ pub mod run;
 mod scanned;
 pub mod storer;
 pub mod stream;
+mod total;
 pub mod trees;
 pub mod walk;
 pub mod worker;

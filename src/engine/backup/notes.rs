@@ -130,7 +130,12 @@ impl<'a> Notes<'a> {
 
     pub fn read(&self, bytes: u64) {
         self.state().statistics.read_bytes += bytes;
-        self.monitor.event(Event::Advance { files: 1, bytes });
+        self.monitor.event(Event::Advance { files: 1, bytes: 0 });
+    }
+
+    /// Counts a file's length as progress, unless it is streamed, which shows its own.
+    pub fn passed(&self, bytes: u64) {
+        self.monitor.event(Event::Advance { files: 0, bytes });
     }
 
     pub fn stream(&self, bytes: u64) {

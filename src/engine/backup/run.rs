@@ -28,9 +28,9 @@ use crate::backup::prepare::Resolved;
 use crate::backup::report::{BackupReport, DryRunEntry, DryRunReport};
 use crate::backup::roots::RootNode;
 use crate::backup::storer::Storer;
-use crate::backup::stream;
 use crate::backup::walk::Walk;
 use crate::backup::worker::{read_large, work};
+use crate::backup::{stream, total};
 use crate::base::ids::PackName;
 use crate::base::monitor::{Event, Local};
 use crate::base::time::Timestamp;
@@ -195,7 +195,7 @@ impl Run<'_> {
         // Publish even if the backup failed, so that the next backup can reuse the stored chunks.
         let finished = match &result {
             Err(BackupError::Pack { .. } | BackupError::Session(_)) => Ok(()),
-            _ => storer.finish(),
+            _ => storer.finish_watched(self.context.monitor),
         };
         if result.is_err() || finished.is_err() {
             storer.salvage();
@@ -245,7 +245,8 @@ impl Run<'_> {
                 let guarded = |result: Result<(), String>| result.map_err(|what| BackupError::Guard { what });
                 guarded(guard.as_mut().map_or(Ok(()), |guard| guard.before()))?;
                 warn_of_sources(self.notes, resolved);
-                let walked = self.walk(storer, resolved, roots, entry, catalogue_path);
+                let walk = || self.walk(storer, resolved, roots, entry, catalogue_path);
+                let walked = total::beside(resolved, roots, self.context.monitor, walk);
                 for pattern in resolved.filter.unmatched() {
                     let text = format!("the pattern `{}` matches nothing", show_path(pattern.as_bytes()));
                     self.context.monitor.event(Event::Detail(&text));
@@ -291,7 +292,8 @@ impl Run<'_> {
             }
             drop(job_queue);
             let (pieces, reports, stop) = (jobs.clone(), done_sender.clone(), &stopped);
-            scope.spawn(move || read_large(storer.chunker(), &large_queue, &pieces, &reports, stop));
+            let monitor = self.context.monitor;
+            scope.spawn(move || read_large(storer.chunker(), &large_queue, &pieces, &reports, stop, monitor));
             drop(done_sender);
             let context = assemble::Context {
                 options: self.options,

@@ -14,6 +14,7 @@ use std::time::Duration;
 use crate::backup::error::BackupError;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
+use crate::base::monitor::{Event, Monitor, Silent};
 use crate::base::time::Clock;
 use crate::chunker::Chunker;
 use crate::compress::Compressor;
@@ -40,6 +41,8 @@ pub struct StoreCounts {
     pub new_chunks: AtomicU64,
     pub new_bytes: AtomicU64,
     pub stored_bytes: AtomicU64,
+    /// The part of `stored_bytes` that the store has acknowledged.
+    pub durable_bytes: AtomicU64,
     pub packs: AtomicU64,
 }
 
@@ -174,6 +177,7 @@ impl<'a> Storer<'a> {
             let Some(upload) = upload else { return Ok(()) };
             let pack: PackName = upload.pack.name;
             upload.pending.wait().map_err(|source| BackupError::Pack { pack, source })?;
+            self.counts.durable_bytes.fetch_add(upload.pack.sealed_len, Ordering::Relaxed);
             self.durable().rows.add_pack(upload.pack, &upload.directory);
         }
     }
@@ -229,11 +233,30 @@ impl<'a> Storer<'a> {
 
     /// Makes everything durable and publishes it. Call it after every [`BlockWriter`] has been flushed.
     pub fn finish(&self) -> Result<(), BackupError> {
-        for kind in [ChunkKind::Data, ChunkKind::Meta] {
+        self.finish_watched(&Silent)
+    }
+
+    /// Like `finish`, and tells `monitor` how far the uploads have come.
+    pub fn finish_watched(&self, monitor: &dyn Monitor) -> Result<(), BackupError> {
+        let kinds = [ChunkKind::Data, ChunkKind::Meta];
+        let report = || {
+            let open_bytes: usize = kinds.iter().map(|kind| self.pack(*kind).frame_bytes()).sum();
+            let total_bytes = self.counts.stored_bytes.load(Ordering::Relaxed) + open_bytes as u64;
+            monitor.event(Event::Uploaded {
+                bytes: self.counts.durable_bytes.load(Ordering::Relaxed),
+                total_bytes,
+            });
+        };
+        for kind in kinds {
+            report();
             let pack = std::mem::replace(&mut *self.pack(kind), PackWriter::create(kind));
             self.store(pack, kind)?;
         }
-        self.wait_for_uploads(0)?;
+        for left in (0..UPLOADS_MAX).rev() {
+            report();
+            self.wait_for_uploads(left)?;
+        }
+        report();
         let rows = std::mem::take(&mut self.durable().rows);
         self.publish(rows)
     }

@@ -16,6 +16,7 @@ use crate::backup::read::{FileRead, read_file};
 use crate::backup::storer::{BlockWriter, Storer};
 use crate::backup::trees::{Encoded, TreeJob, encode_tree};
 use crate::base::ids::ChunkKind;
+use crate::base::monitor::{Event, Monitor, Silent};
 use crate::chunker::Chunker;
 use crate::sys::error::{SysError, SysResult};
 
@@ -143,7 +144,7 @@ fn stream_here(
 ) -> Result<SysResult<Box<FileRead>>, BackupError> {
     let chunker = writer.storer.chunker();
     let mut stored = Ok(None);
-    let streamed = stream_file(chunker, file, stopped, &mut |piece| {
+    let streamed = stream_file(chunker, file, stopped, &Silent, &mut |piece| {
         if stored.is_ok() {
             stored = store_piece(piece, writer);
         }
@@ -162,13 +163,14 @@ pub fn read_large<'c>(
     jobs: &Sender<Job<'c>>,
     done: &Sender<Done>,
     stopped: &AtomicBool,
+    monitor: &dyn Monitor,
 ) {
     for file in files {
         if stopped.load(Ordering::Acquire) {
             continue;
         }
         let mut give = |piece| drop(jobs.send(Job::Piece(piece)));
-        if let Err(error) = stream_file(chunker, &file, stopped, &mut give) {
+        if let Err(error) = stream_file(chunker, &file, stopped, monitor, &mut give) {
             let _ = done.send(Done::File(file.slot, Err(error)));
         }
     }
@@ -178,6 +180,7 @@ fn stream_file(
     chunker: &Chunker,
     file: &FileJob,
     stopped: &AtomicBool,
+    monitor: &dyn Monitor,
     give: &mut dyn FnMut(Piece),
 ) -> SysResult<()> {
     let mut reads = 0;
@@ -185,8 +188,15 @@ fn stream_file(
         let mut pieces = Pieces::new(chunker, file.slot);
         let mut read = read_file(&file.dir, &file.name, reads > 0, &mut |data| {
             pieces.push(data, give);
+            if reads == 0 {
+                monitor.event(Event::Advance { files: 0, bytes: data.len() as u64 });
+            }
             !stopped.load(Ordering::Acquire)
         })?;
+        if reads == 0 {
+            let hole_bytes = read.size.saturating_sub(read.read_bytes);
+            monitor.event(Event::Advance { files: 0, bytes: hole_bytes });
+        }
         reads += 1;
         let is_worth_retry = read.has_changed && reads == 1 && read.size <= RETRIED_MAX_BYTES;
         if file.is_torn(&read) || read.has_unverified_growth || is_worth_retry {

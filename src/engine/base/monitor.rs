@@ -12,6 +12,8 @@ pub enum Event<'a> {
     Total { files: u64, bytes: u64 },
     /// Progress since the last such event.
     Advance { files: u64, bytes: u64 },
+    /// The run only waits for its uploads: the store has acknowledged `bytes` of `total_bytes`.
+    Uploaded { bytes: u64, total_bytes: u64 },
     /// The path or object key being worked on, lossy for display.
     Current(&'a str),
     /// A problem that does not end the run; the result counts it as well.
@@ -34,6 +36,11 @@ pub enum Local {
 /// Receives events from any thread; must not block for long.
 pub trait Monitor: Send + Sync {
     fn event(&self, event: Event<'_>);
+
+    /// Whether somebody looks at the progress, so that it is worth extra work to find a total.
+    fn is_watched(&self) -> bool {
+        false
+    }
 }
 
 /// Ignores all events.

@@ -9,6 +9,8 @@ pub struct Counters(Mutex<Counts>);
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Counts {
     pub operations: u64,
+    /// Bytes of bodies handed to the connections of object stores, counted while they are being sent.
+    pub sent_bytes: u64,
     /// Attempts after an operation's first.
     pub retries: u64,
     /// Attempts that the store refused because there were too many requests.

@@ -247,7 +247,10 @@ pub fn open(url: &str, create: bool, tuning: &Tuning) -> Result<Arc<dyn Store>, 
             let has_limit = tuning.upload_bytes_per_second.or(tuning.download_bytes_per_second).is_some();
             Ok(if has_limit { wrap(store, tuning) } else { store })
         }
-        Place::S3(options) => Ok(wrap(Arc::new(S3Store::new(tuning.complete(*options), create)), tuning)),
+        Place::S3(options) => Ok(wrap(
+            Arc::new(S3Store::new(tuning.complete(*options), create).counting(&tuning.counters)),
+            tuning,
+        )),
     }
 }
 

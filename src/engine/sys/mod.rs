@@ -34,6 +34,7 @@ pub mod service;
 pub mod signal;
 pub mod space;
 pub mod stat;
+pub mod status_line;
 pub mod target;
 pub mod terminal;
 pub mod watchdog;

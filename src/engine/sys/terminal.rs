@@ -9,6 +9,7 @@ use zeroize::{Zeroize as _, Zeroizing};
 use crate::base::secret::SecretText;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::signal::{ASKED_TO_END, UntilSignal};
+use crate::sys::status_line::aside;
 
 const PASSPHRASE_MAX_BYTES: usize = 4096;
 
@@ -34,7 +35,7 @@ pub fn width_columns() -> Option<usize> {
 pub fn read_passphrase(prompt: &str) -> SysResult<SecretText> {
     let failed = |error| SysError::new("read a passphrase from", *b"/dev/tty", error);
     let terminal = OpenOptions::new().read(true).write(true).open("/dev/tty").map_err(failed)?;
-    read_unseen(&terminal, prompt).map_err(failed)
+    aside(|| read_unseen(&terminal, prompt)).map_err(failed)
 }
 
 /// Prompts on the controlling terminal, bypassing the standard streams, and reads a line with echo.
@@ -42,8 +43,8 @@ pub fn read_answer(prompt: &str) -> SysResult<String> {
     let failed = |error| SysError::new("read an answer from", *b"/dev/tty", error);
     let terminal = OpenOptions::new().read(true).write(true).open("/dev/tty").map_err(failed)?;
     let typed = UntilSignal::new(&terminal).map_err(failed)?;
-    (&terminal).write_all(prompt.as_bytes()).map_err(failed)?;
-    Ok(read_line(typed).map_err(failed)?.expose().to_owned())
+    let answer = aside(|| (&terminal).write_all(prompt.as_bytes()).and_then(|()| read_line(typed)));
+    Ok(answer.map_err(failed)?.expose().to_owned())
 }
 
 fn read_unseen(terminal: &File, prompt: &str) -> io::Result<SecretText> {

@@ -15,6 +15,7 @@ use crate::cli::replicas::WithReplicas;
 use crate::health::record::{Figures, Replica};
 use crate::store::replicas::status::SetState;
 use crate::sys::clock::SystemClock;
+use crate::sys::status_line::Stdout;
 use crate::text::{escape, format};
 
 pub fn figures(report: &BackupReport, replicas: Option<&SetState>) -> Figures {
@@ -102,7 +103,7 @@ pub fn dry_run(context: &Context, task: &Task<'_>, resolved: Resolved) -> Comman
     let progress = context.output.progress();
     let engine = BackupContext { monitor: &progress, interrupt, clock: &SystemClock };
     let json = context.output.json;
-    let mut out = std::io::BufWriter::new(std::io::stdout().lock());
+    let mut out = std::io::BufWriter::new(Stdout::lock());
     let mut broken: Option<std::io::Error> = None;
     let mut see = |entry: &DryRunEntry<'_>| {
         let written = if json {

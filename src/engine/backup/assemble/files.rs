@@ -90,10 +90,12 @@ impl<'c> Assembler<'_, '_, 'c> {
             let link = (stat.dev, stat.ino);
             match self.files.links.get_mut(&link) {
                 Some(Linked::Waiting(waiting)) => {
+                    notes.passed(stat.size);
                     waiting.push((job, stat));
                     return Ok(());
                 }
                 Some(Linked::Read(read)) if StatKey::of(&read.stat) == StatKey::of(&stat) => {
+                    notes.passed(stat.size);
                     let entry = self.maker.file(&job.name, read);
                     return self.resolve_file(slot, entry);
                 }
@@ -109,6 +111,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             self.send_batch()?;
             return self.context.large.send(job).map_err(|_| self.worker_error());
         }
+        notes.passed(size);
         self.files.batch.push(job);
         self.files.batch_bytes += size;
         if self.files.batch_bytes >= BATCH_BYTES || self.files.batch.len() >= BATCH_FILES {

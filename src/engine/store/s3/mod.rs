@@ -47,6 +47,7 @@ use tokio::sync::OnceCell;
 use crate::base::secret::SecretText;
 use crate::base::time::{Clock, Timestamp};
 use crate::store::archive::Archive;
+use crate::store::counters::Counters;
 use crate::store::error::StoreError;
 use crate::store::key::{Key, check_prefix};
 use crate::store::s3::archive::{Classes, is_doubtful};
@@ -79,6 +80,7 @@ pub struct S3Store {
     /// Objects written with a lock that has not been verified yet.
     granted: Mutex<Vec<(Key, Retention)>>,
     classes: Classes,
+    counters: Arc<Counters>,
 }
 
 impl fmt::Debug for S3Store {
@@ -103,7 +105,13 @@ impl S3Store {
             clock: Arc::new(SystemClock),
             granted: Mutex::default(),
             classes: Classes::default(),
+            counters: Arc::default(),
         }
+    }
+
+    /// Counts the bytes that are sent in `counters`.
+    pub fn counting(self, counters: &Arc<Counters>) -> Self {
+        Self { counters: Arc::clone(counters), ..self }
     }
 
     /// Uses an access key instead of the credentials that the SDK finds.

@@ -18,6 +18,7 @@ use http_body::{Body, Frame, SizeHint};
 use tokio::time::{Instant, timeout};
 
 use crate::base::recycle;
+use crate::store::counters::Counters;
 
 /// Bytes handed to the connection at a time; few enough for a slow link to send in about a second.
 const PIECE_BYTES: usize = 64 << 10;
@@ -64,19 +65,20 @@ impl Upload {
 }
 
 /// Turns `body` into a stream for the SDK, with a progress counter.
-pub fn upload(body: Bytes) -> (ByteStream, Arc<Upload>) {
+pub fn upload(body: Bytes, counters: &Arc<Counters>) -> (ByteStream, Arc<Upload>) {
     let progress = Arc::new(Upload {
         total_bytes: body.len() as u64,
         sent_bytes: AtomicU64::new(0),
         moved: Mutex::new(Instant::now()),
     });
-    let watched = Watched { rest: body, progress: Arc::clone(&progress) };
+    let watched = Watched { rest: body, progress: Arc::clone(&progress), counters: Arc::clone(counters) };
     (ByteStream::new(SdkBody::from_body_1_x(watched)), progress)
 }
 
 struct Watched {
     rest: Bytes,
     progress: Arc<Upload>,
+    counters: Arc<Counters>,
 }
 
 impl Body for Watched {
@@ -93,6 +95,7 @@ impl Body for Watched {
         let length = self.rest.len().min(PIECE_BYTES);
         let piece = self.rest.split_to(length);
         self.progress.sent(length);
+        self.counters.note(|counts| counts.sent_bytes += length as u64);
         Poll::Ready(Some(Ok(Frame::data(piece))))
     }
 

@@ -97,7 +97,7 @@ impl S3Store {
             .set_object_lock_mode(put.retention.map(|retention| mode_of(retention.mode)))
             .set_object_lock_retain_until_date(put.retention.map(|retention| date_of(retention.until)))
             .set_if_none_match(put.is_new.then(|| "*".to_owned()));
-        let (stream, progress) = upload(put.body);
+        let (stream, progress) = upload(put.body, &self.counters);
         let request =
             request.body(stream).customize().disable_payload_signing().mutate_request(move |request| {
                 if checksum.is_some() {

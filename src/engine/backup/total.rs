@@ -1,0 +1,56 @@
+//! Finds out how much a backup has to go through, so that its progress can be shown as a share.
+//!
+//! The backup's own walk keeps just ahead of the reading, so it knows the total only at the end. A second
+//! walk, which reads no contents, runs beside it. It starts late and only if somebody watches, so that short
+//! and scheduled backups pay nothing.
+
+use std::thread;
+use std::time::Duration;
+
+use crossbeam_channel::{RecvTimeoutError, bounded};
+
+use crate::backup::catalogue::Leniency;
+use crate::backup::dry_run::dry_run;
+use crate::backup::notes::Notes;
+use crate::backup::prepare::Resolved;
+use crate::backup::roots::RootNode;
+use crate::backup::walk::Walk;
+use crate::base::monitor::{Event, Interrupt, Monitor, Silent};
+
+/// How long a backup runs before its total is looked for.
+const DELAY: Duration = Duration::from_millis(500);
+/// The share of the process's descriptors that the second walk reckons with; the backup needs the rest.
+const DESCRIPTORS: u64 = 16;
+
+/// Runs `back_up`, and tells `monitor` the total of `roots` if that is found in time.
+pub fn beside<T>(
+    resolved: &Resolved,
+    roots: &RootNode,
+    monitor: &dyn Monitor,
+    back_up: impl FnOnce() -> T,
+) -> T {
+    // Dumps are no part of the total, so the count starts again.
+    monitor.event(Event::Stage("backing up"));
+    if !monitor.is_watched() {
+        return back_up();
+    }
+    let walk = Walk::new(&resolved.filter, DESCRIPTORS).redirected(&resolved.redirects);
+    let (over, (running, ended)) = (Interrupt::default(), bounded::<()>(0));
+    thread::scope(|scope| {
+        scope.spawn(|| {
+            if ended.recv_timeout(DELAY) != Err(RecvTimeoutError::Timeout) {
+                return;
+            }
+            // The backup itself reports what cannot be read.
+            let (notes, leniency) = (Notes::new(&Silent), Leniency::default());
+            if let Ok(found) = dry_run(&walk, roots.clone(), None, leniency, &notes, &over, &mut |_| {}) {
+                let (files, bytes) = (found.statistics.files_new, found.statistics.total_bytes);
+                monitor.event(Event::Total { files, bytes });
+            }
+        });
+        let result = back_up();
+        over.set();
+        drop(running);
+        result
+    })
+}
