@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use crate::program::{Run, finish};
 use crate::world::{World, wait_for};
@@ -120,13 +120,13 @@ fn a_snapshot_is_read_under_the_original_names_and_removed() {
 #[test]
 fn a_deadline_thaws_while_the_snapshot_is_still_being_made() {
     let world = world();
-    configure(&world, &format!("{}{}", marks(&world, "1s"), copying(&world, "sleep 3")));
-    let begun = Instant::now();
+    let gate = format!("timeout 120 sh -c 'until [ -e {} ]; do sleep 0.1; done'", world.path("go").display());
+    configure(&world, &format!("{}{}", marks(&world, "1s"), copying(&world, &gate)));
     let mut child = command(&world).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    wait_for("thawing", Duration::from_millis(2500), || times_thawed(&world) == 1);
+    wait_for("thawing", Duration::from_secs(60), || times_thawed(&world) == 1);
     assert!(child.try_wait().unwrap().is_none(), "the snapshot is still being made");
+    fs::write(world.path("go"), "").unwrap();
     let output = child.wait_with_output().unwrap();
-    assert!(begun.elapsed() >= Duration::from_secs(3));
     let said = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.code() == Some(1) && said.contains("thawed at its deadline"), "{said}");
     assert_eq!(times_thawed(&world), 1);
@@ -147,7 +147,7 @@ fn a_killed_run_is_thawed_at_once_and_the_next_removes_what_it_left() {
     let child = command(&world).stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
     wait_for("the snapshot", Duration::from_secs(30), || started.exists());
     kill(child);
-    wait_for("thawing", Duration::from_secs(10), || times_thawed(&world) == 1);
+    wait_for("thawing", Duration::from_secs(60), || times_thawed(&world) == 1);
     assert!(world.path("copy").exists(), "nobody was there to remove it");
     configure(&world, &copying(&world, "true"));
     let next = back_up(&world);

@@ -392,8 +392,8 @@ fn a_copy_keeps_protection_and_sends_again_what_was_lost_there() {
 
 #[test]
 fn wrong_clocks_mislead_neither_copies_nor_rewritten_snapshots_nor_a_protection() {
-    if Command::new("faketime").arg("--version").output().is_err() {
-        return crate::skip::skip("faketime is missing");
+    if !crate::skip::are_there(&["faketime"]) {
+        return;
     }
     let world = World::new();
     let run_at = |offset: &str, words: &[&str]| {

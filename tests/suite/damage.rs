@@ -372,8 +372,7 @@ fn a_decision_that_nobody_can_read_is_given_up_without_losing_a_snapshot() {
 fn what_root_writes_into_a_users_repository_is_the_users() {
     let world = World::new();
     make_sample(&world.path("source"));
-    if !lifeboat::sys::process::is_root() {
-        crate::skip::skip("only root can do that");
+    if !crate::skip::has_root() {
         return;
     }
     let root = world.path("repo");
@@ -613,9 +612,8 @@ fn backups_on_a_full_disk_leave_room_to_prune_after_a_forget() {
     if !Command::new("mount")
         .args(["-t", "tmpfs", "-o", "size=5m", "none"])
         .arg(&repo)
-        .status()
-        .unwrap()
-        .success()
+        .output()
+        .is_ok_and(|done| done.status.success())
     {
         return crate::skip::skip("a tmpfs cannot be mounted");
     }

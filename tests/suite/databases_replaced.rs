@@ -351,7 +351,7 @@ const MYSQL_HARD: &str = "
 fn mysql_comes_back_the_same_with_logins_that_work() {
     // Debian has only MariaDB.
     let Some(bin) = std::env::var_os("LIFEBOAT_TEST_MYSQL").map(PathBuf::from) else {
-        eprintln!("skipped: LIFEBOAT_TEST_MYSQL does not say where MySQL's programs are");
+        crate::skip::skip_optional("LIFEBOAT_TEST_MYSQL does not say where MySQL's programs are");
         return;
     };
     let client = |dir: &Path, program: &str| {

@@ -71,9 +71,12 @@ fn a_drill_restores_compares_and_removes_everything_and_snapshots_show_it() {
 #[test]
 fn device_nodes_that_nobody_can_make_here_are_named_and_no_failure() {
     let world = backed_up();
+    if !crate::skip::has_root() || !are_there(&["setpriv"]) {
+        return;
+    }
     let made = Command::new("mknod").arg(world.path("source/null")).args(["c", "1", "3"]).status().unwrap();
     if !made.success() {
-        return eprintln!("skipped: devices cannot be made here");
+        return crate::skip::skip_optional("devices cannot be made here");
     }
     assert_eq!(world.run(&["backup", "source"]).status, Some(0));
     // As a container does it.
@@ -89,6 +92,9 @@ fn device_nodes_that_nobody_can_make_here_are_named_and_no_failure() {
 
 #[test]
 fn without_privileges_a_drill_still_reads_what_its_owner_may_not() {
+    if !crate::skip::has_root() || !are_there(&["setpriv"]) {
+        return;
+    }
     let world = backed_up();
     fs::create_dir(world.path("source/shut")).unwrap();
     for name in ["closed", "shut/inside"] {
@@ -97,9 +103,7 @@ fn without_privileges_a_drill_still_reads_what_its_owner_may_not() {
     }
     fs::set_permissions(world.path("source/shut"), fs::Permissions::from_mode(0o300)).unwrap();
     let saved = world.run(&["backup", "source"]);
-    if saved.status != Some(0) {
-        return eprintln!("skipped: only root can back this up");
-    }
+    assert_eq!(saved.status, Some(0), "{saved:?}");
     let mut given = Command::new("chown");
     given.args(["-R", "65534:65534", text(world.path("repo").parent().unwrap())]);
     succeed(given);

@@ -12,14 +12,8 @@ fn fixtures() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures"))
 }
 
-/// Whether stock tools are there; if not, says so, or fails where all is required.
 fn has_tools() -> bool {
-    let there = |name: &str| Command::new(name).arg("--version").output().is_ok();
-    let missing: Vec<&str> = ["python3", "age", "zstd"].into_iter().filter(|name| !there(name)).collect();
-    if !missing.is_empty() {
-        crate::skip::skip(format!("{missing:?} are missing"));
-    }
-    missing.is_empty()
+    crate::skip::are_there(&["python3", "age", "zstd"])
 }
 
 fn recover(repo: &Path, identity: &Path, target: &Path) {

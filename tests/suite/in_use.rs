@@ -309,9 +309,10 @@ fn a_rescue_gives_files_to_the_accounts_of_the_same_name_and_compares_that() {
     let file = world.path("data/a");
     fs::write(&file, "a").unwrap();
     // Its name stays that of www-data, whatever number it has here.
-    if chown(&file, Some(33), Some(33)).is_err() {
+    if !crate::skip::has_root() {
         return;
     }
+    chown(&file, Some(33), Some(33)).unwrap();
     let script = "sed 's/^www-data:x:33:33:/www-data:x:5033:5033:/' /etc/passwd > passwd
         $1 backup data --host web1; mount --bind passwd /etc/passwd
         $1 rescue --target new --json > told; umount /etc/passwd";

@@ -109,11 +109,11 @@ fn ssh_keys_and_plugins_open_slots() {
     let world = World::new();
     for kind in ["ed25519", "rsa"] {
         let file = world.path(kind);
-        let made = Command::new("ssh-keygen").args(["-q", "-N", "", "-t", kind, "-f"]).arg(&file).status();
-        if !made.is_ok_and(|status| status.success()) {
-            crate::skip::skip("ssh-keygen is missing");
+        if !crate::skip::are_there(&["ssh-keygen"]) {
             continue;
         }
+        let made = Command::new("ssh-keygen").args(["-q", "-N", "", "-t", kind, "-f"]).arg(&file).status();
+        assert!(made.unwrap().success());
         let public = world.path(format!("{kind}.pub"));
         add(&world, "restorer", public.to_str().unwrap(), &["--label", kind]);
         let run = as_holder(&world, kind, &["snapshots"]);

@@ -18,27 +18,17 @@ const TOOLS: &[&str] = &["debootstrap", "qemu-system-x86_64", "mkfs.ext4", "debu
 pub fn is_wanted(what: &str) -> bool {
     let wanted = std::env::var("LIFEBOAT_TEST_MACHINE").unwrap_or_default();
     if wanted != "1" && wanted != what {
-        println!("skipped: LIFEBOAT_TEST_MACHINE is neither {what} nor 1");
+        crate::skip::skip_optional(format!("it runs only with LIFEBOAT_TEST_MACHINE={what}"));
     }
     wanted == "1" || wanted == what
 }
 
-/// Why it cannot be done here, if it cannot.
-fn obstacle(how: &str) -> Option<String> {
-    let dirs = ["/usr/sbin", "/usr/bin", "/sbin", "/bin"];
-    let is_there = |tool: &&&str| dirs.iter().any(|dir| Path::new(dir).join(tool).exists());
-    if let Some(tool) = TOOLS.iter().find(|tool| !is_there(tool)) {
-        return Some(format!("{tool} is not installed"));
-    }
+fn is_possible(how: &str) -> bool {
     if how == "uefi" && !Path::new("/usr/share/OVMF/OVMF_CODE_4M.fd").exists() {
-        return Some("there is no OVMF".into());
+        crate::skip::skip("there is no OVMF");
+        return false;
     }
-    let id = finish({
-        let mut id = Command::new("id");
-        id.arg("-u");
-        id
-    });
-    (id.stdout.trim() != "0").then(|| "debootstrap needs to be root".into())
+    crate::skip::are_there(TOOLS) && crate::skip::has_root()
 }
 
 /// Where installed systems are kept from one run to the next.
@@ -48,11 +38,7 @@ pub fn cache() -> PathBuf {
 }
 
 fn prove(how: &str) {
-    if !is_wanted(how) {
-        return;
-    }
-    if let Some(why) = obstacle(how) {
-        crate::skip::skip(why);
+    if !is_wanted(how) || !is_possible(how) {
         return;
     }
     let _alone = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);

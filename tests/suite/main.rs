@@ -2,6 +2,8 @@
 //!
 //! - `generated`: man/ and completions/ are what the definitions say
 //! - `tidy`: the house rules hold in src/
+//! - `guides`: the options and settings that the guides name exist
+//! - `progress`: what a terminal shows during a backup, and what stays on it
 //! - `command_line`: how the program ends, whatever is typed
 //! - `fidelity`: what is backed up comes back as it was
 //! - `backup`: what is read, what is stored, what ends a backup
@@ -74,6 +76,7 @@ mod fidelity;
 mod foreign;
 mod format;
 mod generated;
+mod guides;
 mod habits;
 mod hostile_input;
 mod in_use;
@@ -94,6 +97,7 @@ mod plan_runs;
 mod plan_sandbox;
 mod policies;
 mod program;
+mod progress;
 mod properties;
 mod remedies;
 mod replicas;

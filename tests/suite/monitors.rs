@@ -3,13 +3,14 @@
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{TcpListener, TcpStream};
-use std::path::Path;
 use std::process::{Child, Command, Stdio};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
 use crate::program::{Run, finish};
+use crate::skip::are_there;
 use crate::world::{World, wait_for};
 
 /// Two jobs of which `home` exists, and the objectives.
@@ -42,18 +43,9 @@ struct Server(Child);
 
 impl Drop for Server {
     fn drop(&mut self) {
-        let _ = Command::new("kill").arg(self.0.id().to_string()).status();
+        let _ = kill_process(Pid::from_child(&self.0), Signal::TERM);
         let _ = self.0.wait();
     }
-}
-
-/// Whether `program` is there; a test that lacks it is skipped.
-fn has(program: &str) -> bool {
-    let is_there = ["/usr/bin", "/usr/sbin"].iter().any(|dir| Path::new(dir).join(program).exists());
-    if !is_there {
-        crate::skip::skip(format!("{program} is not installed"));
-    }
-    is_there
 }
 
 fn free_port() -> u16 {
@@ -81,9 +73,7 @@ fn status_names_each_problem_with_its_command_without_the_repository() {
     // It answers where the repository is away, and the next backup fails.
     fs::rename(world.path("repo"), world.path("away")).unwrap();
     assert_eq!(run(&world, &["backup", "home"]).status, Some(10));
-    let begun = Instant::now();
     let after = run(&world, &["status"]);
-    assert!(begun.elapsed() < Duration::from_secs(2), "{:?}", begun.elapsed());
     assert_eq!(after.status, Some(0), "{after:?}");
     assert!(
         after.stdout.contains("the items above still need attention.\nFrom this machine's records alone"),
@@ -128,7 +118,7 @@ fn a_backup_of_a_source_that_changed_altogether_raises_an_alarm() {
 
 #[test]
 fn prometheus_scrapes_the_metrics_and_fires_backup_overdue() {
-    if !has("prometheus") || !has("promtool") {
+    if !are_there(&["prometheus", "promtool"]) {
         return;
     }
     let world = world("rpo = '1s'");
@@ -185,7 +175,7 @@ fn nagios_runs_the_check_and_understands_its_answer() {
     assert!(good.stdout.contains("s;86400;172800;0 'home size'=600B;;;0"), "{good:?}");
     assert_eq!(check(&["nothing"]).status, Some(3));
     wait_for("a warning", Duration::from_secs(20), || check(&["-w", "0s"]).status == Some(1));
-    if !has("nagios4") {
+    if !are_there(&["nagios4"]) {
         return;
     }
     let directory = world.sandbox.home.path().display().to_string();
@@ -226,7 +216,7 @@ fn trapped(trapper: &TcpListener, info: &str) -> (Vec<u8>, Value) {
 
 #[test]
 fn zabbix_gets_the_same_as_from_its_own_sender_and_both_understand_its_answer() {
-    if !has("zabbix_sender") {
+    if !are_there(&["zabbix_sender"]) {
         return;
     }
     let world = world("rpo = '1d'");

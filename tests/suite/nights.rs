@@ -107,7 +107,9 @@ impl Machine {
 impl Drop for Machine {
     fn drop(&mut self) {
         // All its processes and mounts end with the first.
-        let _ = Command::new("kill").args(["-KILL", &self.init]).status();
+        if let Some(init) = self.init.parse().ok().and_then(rustix::process::Pid::from_raw) {
+            let _ = rustix::process::kill_process(init, rustix::process::Signal::KILL);
+        }
         let _ = self.nspawn.kill();
         let _ = self.nspawn.wait();
     }
@@ -115,8 +117,7 @@ impl Drop for Machine {
 
 #[test]
 fn a_machine_is_set_up_lives_through_bad_nights_and_begins_again_from_its_kit() {
-    let is_root = rustix::process::geteuid().is_root();
-    if !is_root || !are_there(&["systemd-nspawn", "nsenter", "faketime"]) {
+    if !crate::skip::has_root() || !are_there(&["systemd-nspawn", "nsenter", "faketime"]) {
         return;
     }
     let shared = tempfile::tempdir().unwrap();

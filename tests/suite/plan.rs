@@ -7,6 +7,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use crate::program::finish;
+pub use crate::skip::can_confine;
 use crate::world::{World, assert_same, make_sample};
 
 /// A plan file with a sandbox at `root` in the world, and these components.
@@ -45,21 +46,6 @@ fn build(world: &World, file: &str) -> Value {
 
 fn id(plan: &Value) -> &str {
     plan["id"].as_str().unwrap()
-}
-
-fn is_root() -> bool {
-    let told = Command::new("id").arg("-u").output().unwrap();
-    told.stdout.trim_ascii() == b"0"
-}
-
-/// Whether commands can be kept in here; says why not, and fails where everything is required.
-pub fn can_confine() -> bool {
-    let tried = Command::new("unshare").args(["--mount", "--net", "--pid", "--fork", "true"]).output();
-    let can = is_root() && tried.is_ok_and(|output| output.status.success());
-    if !can {
-        crate::skip::skip("this machine lets nobody make namespaces");
-    }
-    can
 }
 
 #[test]
@@ -301,9 +287,7 @@ fn crashing(world: &World) -> String {
 
 #[test]
 fn a_run_killed_at_any_line_of_its_journal_is_gone_on_with() {
-    let has_strace = Command::new("strace").arg("--version").output().is_ok();
-    if !has_strace || !can_confine() {
-        crate::skip::skip("there is no strace to kill at a chosen moment");
+    if !crate::skip::are_there(&["strace"]) || !can_confine() {
         return;
     }
     let world = backed_up();

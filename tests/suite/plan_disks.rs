@@ -24,9 +24,8 @@ fn world() -> Option<(World, Captured)> {
         crate::skip::skip(why);
         None
     };
-    let loops = Command::new("losetup").arg("--find").output();
-    if !loops.is_ok_and(|output| output.status.success()) {
-        return skip("there are no loop devices for us");
+    if !crate::skip::has_loop_devices() {
+        return None;
     }
     let world = World::new();
     fs::create_dir(world.path("source")).unwrap();

@@ -24,23 +24,8 @@ fn sh(script: &str) -> String {
 
 const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-/// Why this machine cannot do it, if it cannot.
-fn lacking() -> Option<&'static str> {
-    let works = |script: &str| {
-        let tried = Command::new("/bin/sh").args(["-c", script]).env("PATH", PATH).output();
-        tried.is_ok_and(|output| output.status.success())
-    };
-    for (script, why) in [
-        ("losetup --find", "there are no loop devices for us"),
-        ("strace --version", "there is no strace to kill at a chosen moment"),
-        ("command -v sfdisk && command -v mkfs.ext4 && command -v partx", "no sfdisk or mkfs"),
-        ("unshare --mount true", "this machine lets nobody make namespaces"),
-    ] {
-        if !works(script) {
-            return Some(why);
-        }
-    }
-    None
+fn is_possible() -> bool {
+    crate::skip::has_loop_devices() && crate::skip::are_there(&["strace", "sfdisk", "partx", "mkswap"])
 }
 
 /// A loop device that is gone with this.
@@ -217,8 +202,7 @@ impl Drop for Machine {
 
 #[test]
 fn what_is_done_is_on_the_disk_before_the_journal_says_so() {
-    if let Some(why) = lacking() {
-        crate::skip::skip(why);
+    if !is_possible() {
         return;
     }
     let machine = Machine::new();
@@ -235,8 +219,7 @@ fn what_is_done_is_on_the_disk_before_the_journal_says_so() {
 
 #[test]
 fn a_disk_comes_out_the_same_wherever_the_run_that_made_it_was_killed() {
-    if let Some(why) = lacking() {
-        crate::skip::skip(why);
+    if !is_possible() {
         return;
     }
     let machine = Machine::new();

@@ -8,17 +8,8 @@ use std::process::{Command, Stdio};
 use serde_json::Value;
 
 use crate::program::Run;
+pub use crate::skip::{can_confine, has_script};
 use crate::world::{World, files_below, this_machine};
-
-/// Whether commands can be kept in here; says why not, and fails where everything is required.
-pub fn can_confine() -> bool {
-    let tried = Command::new("unshare").args(["--mount", "--net", "--pid", "--fork", "true"]).output();
-    let can = tried.is_ok_and(|output| output.status.success());
-    if !can {
-        crate::skip::skip("this machine lets nobody make namespaces");
-    }
-    can
-}
 
 /// A plan with a sandbox and these components, built; its id.
 pub fn built(world: &World, name: &str, target: &str, components: &str) -> String {
@@ -388,15 +379,6 @@ fn a_secret_is_asked_for_at_the_terminal_and_not_shown_there() {
     assert!(run.stdout.contains("The secret database:"), "{run:?}");
     assert_eq!(fs::read_to_string(world.path("sandbox/known")).unwrap(), SECRET);
     assert_untold(&world);
-}
-
-/// Whether there is something that makes terminals.
-pub fn has_script() -> bool {
-    let has = Command::new("script").arg("--version").output().is_ok();
-    if !has {
-        crate::skip::skip("there is no `script` to make a terminal");
-    }
-    has
 }
 
 #[test]

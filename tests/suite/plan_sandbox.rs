@@ -188,9 +188,7 @@ fn a_sandbox_in_an_image_holds_databases_and_services_too() {
     if !can_run_it() {
         return;
     }
-    let loops = Command::new("losetup").arg("--find").output();
-    if !loops.is_ok_and(|output| output.status.success()) {
-        crate::skip::skip("there are no loop devices for us");
+    if !crate::skip::has_loop_devices() {
         return;
     }
     let shop = Shop::new();

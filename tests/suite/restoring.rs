@@ -15,9 +15,7 @@ use crate::world::{World, noise, wait_for};
 
 /// Runs `script` as root in a mount namespace; says so and answers `false` where that cannot be had.
 pub fn in_namespace(world: &World, script: &str) -> bool {
-    let may = Command::new("unshare").args(["-m", "true"]).output().is_ok_and(|run| run.status.success());
-    if !may {
-        crate::skip::skip("a mount namespace takes root and unshare");
+    if !crate::skip::can_mount() {
         return false;
     }
     let program = world.command(&["version"]);
@@ -40,22 +38,17 @@ fn attributes_come_back_to_a_file_that_is_otherwise_as_it_was() {
     let world = World::new();
     let file = world.path("file");
     fs::write(&file, "x").unwrap();
-    let attribute = |words: &[&str]| {
-        let run = finish({
-            let mut command = Command::new("setfattr");
-            command.args(words).arg(&file);
-            command
-        });
-        assert_eq!(run.status, Some(0), "{run:?}");
-    };
-    attribute(&["-n", "user.kept", "-v", "yes"]);
+    let flags = rustix::fs::XattrFlags::empty();
+    if rustix::fs::setxattr(&file, "user.kept", b"yes", flags).is_err() {
+        return crate::skip::skip("the file system has no extended attributes");
+    }
     assert_eq!(world.run(&["backup", "file"]).status, Some(0));
-    attribute(&["-x", "user.kept"]);
+    rustix::fs::removexattr(&file, "user.kept").unwrap();
     let latest = format!("latest:{}", file.display());
     assert_eq!(world.run(&["restore", &latest, "--in-place"]).status, Some(0));
-    let mut command = Command::new("getfattr");
-    command.args(["--only-values", "-n", "user.kept"]).arg(&file);
-    assert_eq!(finish(command).stdout, "yes");
+    let mut value = [0; 8];
+    let length = rustix::fs::getxattr(&file, "user.kept", &mut value[..]).unwrap();
+    assert_eq!(&value[..length], b"yes");
 }
 
 #[test]
@@ -212,7 +205,7 @@ fn dates_that_the_target_cannot_hold_make_the_restore_partial_and_lost_fractions
         return;
     }
     if world.path("skipped").exists() {
-        println!("skipped: no ext4 image can be made and mounted");
+        crate::skip::skip_optional("no ext4 image can be made and mounted");
         return;
     }
     let fractions = fs::read_to_string(world.path("fractions")).unwrap();

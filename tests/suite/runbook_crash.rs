@@ -51,24 +51,21 @@ ssize_t write(int fd, const void *buffer, size_t length) {
 
 /// The shim, compiled; `None` where there is no compiler, and that has been said.
 fn shim() -> Option<&'static PathBuf> {
-    static BUILT: OnceLock<Option<(tempfile::TempDir, PathBuf)>> = OnceLock::new();
+    static BUILT: OnceLock<(tempfile::TempDir, PathBuf)> = OnceLock::new();
     let build = || {
         let dir = tempfile::tempdir().unwrap();
         let (source, library) = (dir.path().join("shim.c"), dir.path().join("shim.so"));
         fs::write(&source, SHIM).unwrap();
-        let built = Command::new("gcc")
+        let built = Command::new("cc")
             .args(["-shared", "-fPIC", "-O1", "-o"])
             .arg(&library)
             .arg(&source)
             .arg("-ldl")
             .status();
-        if built.is_ok_and(|status| status.success()) {
-            return Some((dir, library));
-        }
-        crate::skip::skip("gcc is missing");
-        None
+        assert!(built.unwrap().success());
+        (dir, library)
     };
-    BUILT.get_or_init(build).as_ref().map(|(_, library)| library)
+    crate::skip::are_there(&["cc"]).then(|| &BUILT.get_or_init(build).1)
 }
 
 /// A server that writes down what it is asked, among the other effects.

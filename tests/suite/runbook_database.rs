@@ -18,17 +18,9 @@ const NOBODY: u32 = 65_534;
 
 /// Where Debian, or somebody else, keeps PostgreSQL's servers.
 fn binaries() -> Option<PathBuf> {
-    let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-    let mut places: Vec<PathBuf> = versions.map(|entry| entry.path().join("bin")).collect();
-    places.sort();
-    places.push("/usr/local/bin".into());
-    places.push("/usr/bin".into());
-    let has_all = |dir: &PathBuf| ["initdb", "postgres"].iter().all(|name| dir.join(name).is_file());
-    let found = places.into_iter().find(has_all).filter(|_| Path::new("/usr/bin/psql").exists());
-    if found.is_none() {
-        crate::skip::skip("PostgreSQL is missing");
-    }
-    found
+    let initdb =
+        crate::skip::are_there(&["initdb", "postgres", "psql"]).then(|| crate::skip::find("initdb"))??;
+    initdb.parent().map(Path::to_owned)
 }
 
 /// A server on a socket of its own; ended when dropped.

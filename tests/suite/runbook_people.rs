@@ -10,7 +10,7 @@ use std::time::{Duration, Instant};
 
 use serde_json::Value;
 
-use crate::notify::{Hook, mail_server, mails, ntfy, tool};
+use crate::notify::{Hook, mail_python, mail_server, mails, ntfy};
 use crate::runbook::{Site, ask};
 
 /// How long anything may take to come about.
@@ -210,7 +210,7 @@ fn link(site: &Site, label: &str) -> (String, String) {
 
 #[test]
 fn a_link_in_a_mail_approves_by_its_button_and_not_by_a_scanner_that_opens_it() {
-    let Some(python) = tool("LIFEBOAT_TEST_AIOSMTPD", "aiosmtpd-python") else { return };
+    let Some(python) = mail_python() else { return };
     let site = site("");
     let (_server, port) = mail_server(&site.world, &python, "starttls", "ok");
     let config = format!(
@@ -246,8 +246,8 @@ fn a_link_in_a_mail_approves_by_its_button_and_not_by_a_scanner_that_opens_it() 
     assert_eq!(site.state().unwrap().steps["leave"].by.as_deref(), Some("oncall"));
 }
 
-/// Runs it on a terminal of its own for so long, or until it ends; answers what the terminal got.
-fn on_a_terminal(site: &Site, words: &[&str], time: Duration) -> Option<String> {
+/// What a terminal shows until three different times have stood behind `clock`.
+fn on_a_terminal(site: &Site, words: &[&str], clock: &str) -> String {
     let plain = site.command(words);
     let program = plain.get_program().to_str().unwrap().to_owned();
     let line = [&[program.as_str()][..], words].concat().join(" ");
@@ -261,17 +261,18 @@ fn on_a_terminal(site: &Site, words: &[&str], time: Duration) -> Option<String> 
     }
     command.current_dir(plain.get_current_dir().unwrap()).stdin(std::process::Stdio::piped());
     let out = fs::File::create(site.path("terminal")).unwrap();
-    let Ok(mut child) = command.stdout(out.try_clone().unwrap()).stderr(out).spawn() else {
-        crate::skip::skip("script is missing");
-        return None;
-    };
+    let mut child = command.stdout(out.try_clone().unwrap()).stderr(out).spawn().unwrap();
+    let shown = || String::from_utf8_lossy(&fs::read(site.path("terminal")).unwrap()).into_owned();
     let begun = Instant::now();
-    while begun.elapsed() < time && child.try_wait().unwrap().is_none() {
+    while seconds_behind(&shown(), clock).len() < 3
+        && begun.elapsed() < LIMIT
+        && child.try_wait().unwrap().is_none()
+    {
         thread::sleep(Duration::from_millis(50));
     }
     let _ = child.kill();
     let _ = child.wait();
-    Some(String::from_utf8_lossy(&fs::read(site.path("terminal")).unwrap()).into_owned())
+    shown()
 }
 
 /// Seconds that stand behind `what` on a terminal, in their order, each once.
@@ -286,18 +287,19 @@ fn seconds_behind(text: &str, what: &str) -> Vec<u32> {
 fn on_a_terminal_time_goes_on_while_nothing_happens_for_whoever_runs_it_and_whoever_watches() {
     let site = Site::new();
     site.write("asks", ASKS);
-    let time = Duration::from_millis(5500);
-    let Some(own) = on_a_terminal(&site, &["runbook", "run", "asks", "--no-repository"], time) else {
+    if !crate::skip::has_script() {
         return;
-    };
-    let seen = seconds_behind(&own, "leave waiting for anybody, ");
+    }
+    let clock = "leave waiting for anybody, ";
+    let own = on_a_terminal(&site, &["runbook", "run", "asks", "--no-repository"], clock);
+    let seen = seconds_behind(&own, clock);
     assert!(seen.len() >= 3 && seen.is_sorted(), "{seen:?}: {own}");
     assert!(own.contains("answer: approve|refuse"), "{own}");
     let mut child = site.spawn(&["runbook", "resume", "latest", "--no-repository"]);
     await_some("the run", || {
         site.json(&["runbook", "status", "--json"])["runs"][0]["is_active"].as_bool().filter(|active| *active)
     });
-    let watched = on_a_terminal(&site, &["runbook", "status", "latest", "--watch"], time).unwrap();
+    let watched = on_a_terminal(&site, &["runbook", "status", "latest", "--watch"], "0 steps ended, ");
     let seen = seconds_behind(&watched, "0 steps ended, ");
     assert!(seen.len() >= 3 && seen.is_sorted(), "{seen:?}: {watched}");
     assert!(watched.contains("lifeboat runbook approve"), "{watched}");

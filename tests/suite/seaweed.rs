@@ -47,25 +47,16 @@ impl Weed {
 
 /// The server; `None` where there is no SeaweedFS, and that has been said.
 pub fn weed() -> Option<&'static Weed> {
-    static WEED: OnceLock<Option<Weed>> = OnceLock::new();
-    WEED.get_or_init(start).as_ref()
+    static WEED: OnceLock<Weed> = OnceLock::new();
+    let program = crate::skip::tool("LIFEBOAT_TEST_WEED", "weed")?;
+    Some(WEED.get_or_init(|| start(&program)))
 }
 
-fn find() -> Option<PathBuf> {
-    let named = std::env::var_os("LIFEBOAT_TEST_WEED").map(PathBuf::from);
-    let path = std::env::var_os("PATH").unwrap_or_default();
-    named.or_else(|| std::env::split_paths(&path).map(|dir| dir.join("weed")).find(|path| path.is_file()))
-}
-
-fn start() -> Option<Weed> {
-    let Some(program) = find() else {
-        crate::skip::skip("SeaweedFS is missing (conda-forge has it; LIFEBOAT_TEST_WEED names its `weed`)");
-        return None;
-    };
+fn start(program: &Path) -> Weed {
     // Ports are free when they are chosen, and may be taken when they are used: then again.
     for _ in 0..3 {
-        if let Some(weed) = try_start(&program) {
-            return Some(weed);
+        if let Some(weed) = try_start(program) {
+            return weed;
         }
     }
     panic!("SeaweedFS does not start");

@@ -11,32 +11,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
+use rustix::process::{Pid, Signal, kill_process};
+
+pub use crate::skip::{are_there, find};
+
 /// The account that servers run as where we are the superuser: PostgreSQL refuses to run as that.
 const NOBODY: u32 = 65_534;
 /// How long a server may take to answer.
 const START_LIMIT: Duration = Duration::from_secs(60);
-
-/// Whether each of `programs` is there; if not, says so, and fails where everything must be tested.
-pub fn are_there(programs: &[&str]) -> bool {
-    let missing: Vec<&&str> = programs.iter().filter(|program| find(program).is_none()).collect();
-    if missing.is_empty() {
-        return true;
-    }
-    crate::skip::skip(format!("{missing:?} is not installed"));
-    false
-}
-
-/// Where `program` is: in the usual places, and where Debian keeps PostgreSQL's servers.
-pub fn find(program: &str) -> Option<PathBuf> {
-    let mut places: Vec<PathBuf> =
-        ["/usr/bin", "/usr/sbin", "/bin", "/sbin", "/usr/local/bin"].map(Into::into).into();
-    let versions = fs::read_dir("/usr/lib/postgresql").into_iter().flatten().flatten();
-    let mut versions: Vec<PathBuf> = versions.map(|entry| entry.path().join("bin")).collect();
-    versions.sort();
-    versions.reverse();
-    places.splice(0..0, versions);
-    places.into_iter().map(|place| place.join(program)).find(|path| path.is_file())
-}
 
 fn is_root() -> bool {
     fs::metadata("/proc/self").unwrap().uid() == 0
@@ -104,8 +86,7 @@ impl Server {
 impl Drop for Server {
     fn drop(&mut self) {
         // SIGQUIT: at once, with its children; PostgreSQL's would otherwise wait for clients.
-        let signal = |name: &str| Command::new("kill").args([name, &self.child.id().to_string()]).status();
-        let _ = signal("-QUIT");
+        let _ = kill_process(Pid::from_child(&self.child), Signal::QUIT);
         let begun = Instant::now();
         while begun.elapsed() < Duration::from_secs(5) {
             if !matches!(self.child.try_wait(), Ok(None)) {

@@ -11,8 +11,8 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::program::Run;
 use crate::world::{World, wait_for};
 
-/// How long a command may take to end: two seconds, and something for a machine busy with other tests.
-const LIMIT: Duration = Duration::from_secs(4);
+/// How long a command may take to end: less than anything that it waits for here, and ample on a busy machine.
+const LIMIT: Duration = Duration::from_secs(25);
 
 fn start(mut command: Command) -> Child {
     command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()

@@ -9,9 +9,7 @@ use crate::world::{World, noise};
 
 /// Runs `script` in a mount namespace of its own, with the program as `$LB`; none where that is forbidden.
 fn among_mounts(world: &World, script: &str) -> Option<Run> {
-    let tried = Command::new("unshare").args(["--mount", "true"]).stderr(Stdio::null()).status();
-    if !tried.is_ok_and(|status| status.success()) {
-        crate::skip::skip("this machine lets nobody make namespaces");
+    if !crate::skip::can_mount() {
         return None;
     }
     let like = world.command(&[]);
@@ -86,7 +84,7 @@ fn linked_files_are_never_taken_for_those_of_a_file_system_that_came_later() {
         test $(stat -c %h out/b/one) = 2";
     let Some(run) = among_mounts(&world, script) else { return };
     if run.status == Some(77) {
-        println!("skipped: file systems in memory number their files together here");
+        crate::skip::skip_optional("file systems in memory number their files together here");
         return;
     }
     assert_eq!(run.status, Some(0), "{run:?}");
@@ -221,11 +219,12 @@ fn a_directory_deeper_than_readers_go_is_named_and_the_snapshot_stays_readable()
     let world = World::new();
     let script = "import os; os.mkdir('source'); os.chdir('source')
 for _ in range(4200): os.mkdir('d'); os.chdir('d')";
-    let made = Command::new("python3").args(["-c", script]).current_dir(world.path("")).status();
-    if !made.is_ok_and(|status| status.success()) {
-        println!("skipped: python3 is missing");
+    if !crate::skip::are_there(&["python3"]) {
         return;
     }
+    assert!(
+        Command::new("python3").args(["-c", script]).current_dir(world.path("")).status().unwrap().success()
+    );
     fs::write(world.path("source/file"), "x").unwrap();
     let run = world.run(&["backup", "source"]);
     assert!(run.status == Some(3) && run.stderr.contains("levels"), "{:?}", run.status);

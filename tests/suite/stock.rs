@@ -72,7 +72,7 @@ const LIFEBOAT: &str = "LIFEBOAT_REPO=/shared/repo LIFEBOAT_IDENTITY_FILE=/share
 #[test]
 fn a_lost_site_comes_back_into_the_stock_servers_of_an_empty_machine() {
     let programs = ["systemd-nspawn", "nsenter", "pg_ctlcluster", "mariadbd", "sqlite3"];
-    if !rustix::process::geteuid().is_root() || !are_there(&programs) {
+    if !crate::skip::has_root() || !are_there(&programs) {
         return;
     }
     let world = World::new();

@@ -95,9 +95,9 @@ fn the_contract_holds_on_a_gateway() {
     let Some(program) = find() else {
         let why = "versitygw is missing (go install; LIFEBOAT_TEST_VERSITYGW names it)";
         // Where there is no Go to build it with, `none` says that it is left out on purpose.
-        let is_left_out = std::env::var_os("LIFEBOAT_TEST_VERSITYGW").is_some();
-        if !(is_left_out && crate::skip::is_all_required()) {
-            crate::skip::skip(why);
+        match std::env::var_os("LIFEBOAT_TEST_VERSITYGW") {
+            Some(_) => crate::skip::skip_optional(why),
+            None => crate::skip::skip(why),
         }
         return;
     };

@@ -356,7 +356,7 @@ mod tests {
             .args(kind)
             .status();
         if !made.is_ok_and(|status| status.success()) {
-            println!("skipped: no ssh-keygen on PATH");
+            crate::skip::skip("no ssh-keygen on PATH");
             return None;
         }
         let public = std::fs::read_to_string(file.with_extension("pub")).unwrap();
@@ -507,7 +507,7 @@ mod tests {
         let paths = std::iter::once(support).chain(std::env::split_paths(&path));
         let path = std::env::join_paths(paths).unwrap();
         if !Command::new("python3").arg("--version").output().is_ok_and(|output| output.status.success()) {
-            println!("skipped: no python3 on PATH");
+            crate::skip::skip("no python3 on PATH");
             return;
         }
         let output = Command::new(std::env::current_exe().unwrap())

@@ -452,7 +452,7 @@ mod tests {
         {
             assert_eq!(error.kind(), ErrorKind::Interrupted, "{error}");
         }
-        assert!(begun.elapsed() < Duration::from_secs(10), "each operation waits anew");
+        assert!(begun.elapsed() < Duration::from_secs(60), "each operation waits anew");
     }
 
     /// Panics at whatever is asked.

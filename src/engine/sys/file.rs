@@ -322,7 +322,7 @@ mod tests {
     #[test]
     fn nothing_that_another_user_put_in_the_way_is_followed() {
         if !rustix::process::geteuid().is_root() {
-            return eprintln!("skipped: only root can make files of another user");
+            return crate::skip::skip("only root can make files of another user");
         }
         let dir = tempfile::tempdir().unwrap();
         let open = dir.path().join("open");

@@ -174,7 +174,7 @@ mod tests {
     #[test]
     fn a_strangers_link_leads_only_to_what_is_the_strangers() {
         if !is_root() {
-            println!("skipped: giving links away takes root");
+            crate::skip::skip("giving links away takes root");
             return;
         }
         let dir = tempfile::tempdir().unwrap();

@@ -405,7 +405,7 @@ mod tests {
     #[test]
     fn a_begun_disk_that_is_known_by_its_path_alone_is_not_found_after_a_restart() {
         let Some(disk) = disk::disks().unwrap().into_iter().next() else {
-            println!("skipped: there is no disk here");
+            crate::skip::skip_optional("there is no disk here");
             return;
         };
         let wanted = DiskIdentity { path: Some(disk.path.clone()), ..DiskIdentity::default() };

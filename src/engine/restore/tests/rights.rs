@@ -35,7 +35,7 @@ fn a_default_acl_at_the_target_opens_nothing_that_is_restored() {
     std::fs::create_dir_all(&place.target).unwrap();
     let acl = [(b"system.posix_acl_default".to_vec(), open_acl())];
     if !xattrs::set_exactly(&File::open(&place.target).unwrap(), &acl).is_empty() {
-        println!("skipped: this file system has no ACLs");
+        crate::skip::skip_optional("this file system has no ACLs");
         return;
     }
     let mut world = World::default();
@@ -136,7 +136,7 @@ fn immutable_files_and_directories_are_restored_again_and_leave_nothing_behind()
     place.put("probe", b"");
     let probe = File::open(place.target.join("probe")).unwrap();
     if flags::set(&probe, flags::IMMUTABLE).is_err() || flags::set(&probe, 0).is_err() {
-        println!("skipped: no file can be made immutable here");
+        crate::skip::skip_optional("no file can be made immutable here");
         return;
     }
     std::fs::remove_file(place.target.join("probe")).unwrap();
@@ -200,7 +200,7 @@ fn files_that_share_an_old_number_are_linked_only_if_they_are_one() {
 #[test]
 fn an_owner_that_cannot_be_set_makes_the_restore_partial() {
     if !is_root() {
-        println!("skipped: only root gives files away");
+        crate::skip::skip("only root gives files away");
         return;
     }
     let mut world = World::default();

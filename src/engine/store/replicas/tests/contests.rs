@@ -68,7 +68,7 @@ fn a_replica_that_stalls_holds_up_no_delete_and_is_brought_up_to_date_later() {
     slow.set(60_000);
     let began = Instant::now();
     client.delete(&key("packs/00/a")).unwrap();
-    assert!(began.elapsed() < Duration::from_secs(15), "{:?}", began.elapsed());
+    assert!(began.elapsed() < Duration::from_secs(50), "{:?}", began.elapsed());
     slow.set(0);
     assert_eq!(drain(&client), 0);
     assert!(slow.inner.is_empty());

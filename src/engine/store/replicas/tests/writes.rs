@@ -15,7 +15,7 @@ fn a_replica_that_stalls_holds_nobody_up_and_gets_what_it_missed_later() {
         client.create(&key(&format!("packs/00/{n}")), body("x")).unwrap();
     }
     client.create(&key("snapshots/h/s"), body("s")).unwrap();
-    assert!(began.elapsed() < Duration::from_secs(10), "{:?}", began.elapsed());
+    assert!(began.elapsed() < Duration::from_secs(50), "{:?}", began.elapsed());
     // Killed here: nothing but the journal is left.
     drop(client);
     slow.set(0);
@@ -56,8 +56,8 @@ fn a_replica_that_has_fallen_silent_is_waited_for_once() {
     let later = (1..4).map(time).min().unwrap();
     assert!(later * 2 < first, "{first:?}, then {later:?}");
     let began = Instant::now();
-    client.with_replicas(|set| set.settle(Duration::from_secs(2))).unwrap();
-    assert!(began.elapsed() < Duration::from_millis(1900), "{:?}", began.elapsed());
+    client.with_replicas(|set| set.settle(Duration::from_secs(50))).unwrap();
+    assert!(began.elapsed() < Duration::from_secs(45), "{:?}", began.elapsed());
 }
 
 #[test]

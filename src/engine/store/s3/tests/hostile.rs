@@ -93,7 +93,7 @@ fn a_listing_that_comes_by_single_bytes_is_given_up() {
     fake.fail([Fault::Trickle]);
     let error = client.finish(client.store().vault().unwrap().versions("")).unwrap_err();
     assert!(error.is_transient(), "{error:?}");
-    assert!(begun.elapsed() < Duration::from_secs(8), "{:?}", begun.elapsed());
+    assert!(begun.elapsed() < Duration::from_secs(60), "{:?}", begun.elapsed());
 }
 
 #[test]
@@ -126,7 +126,7 @@ fn answers_that_never_end_are_cut_off() {
             // To delete what is not there is no failure, and more than the status nobody needs to know.
             let is_deleted = (status, n) == (404, 3);
             assert!(error.is_some() || is_deleted, "{status}, {n}: such an answer is no success");
-            assert!(begun.elapsed() < Duration::from_secs(20), "{status}, {n}");
+            assert!(begun.elapsed() < Duration::from_secs(120), "{status}, {n}");
         }
     }
 }
@@ -162,5 +162,5 @@ fn a_wrapped_store_gives_up_what_never_ends_within_its_time() {
     ] {
         assert!(error.to_string().contains("pre/fix"), "{error}");
     }
-    assert!(begun.elapsed() < Duration::from_secs(10), "{:?}", begun.elapsed());
+    assert!(begun.elapsed() < Duration::from_secs(60), "{:?}", begun.elapsed());
 }

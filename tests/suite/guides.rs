@@ -1,0 +1,94 @@
+//! The options and settings that the README and the guides name exist.
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::Path;
+
+use clap::CommandFactory as _;
+use lifeboat::cli::args::Cli;
+use lifeboat::cli::guides::GUIDES;
+use lifeboat::cli::manual;
+use lifeboat::store::s3::options::S3Options;
+
+/// Each page's name and text. The description of JSON names fields, which `generated` compares.
+fn pages() -> Vec<(&'static str, String)> {
+    let readme = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("README.md")).unwrap();
+    let guides = GUIDES.iter().filter(|guide| guide.name != "json");
+    guides.map(|guide| (guide.name, guide.markdown.to_owned())).chain([("README", readme)]).collect()
+}
+
+/// The pieces of code in `markdown`: what stands in ticks, and each line of a block.
+fn code(markdown: &str) -> Vec<String> {
+    let mut pieces = Vec::new();
+    for (index, part) in markdown.split("```").enumerate() {
+        let (block, prose): (Vec<&str>, Vec<&str>) =
+            part.lines().partition(|line| index % 2 == 1 || line.starts_with("    "));
+        pieces.extend(block.iter().map(|line| line.trim().to_owned()));
+        pieces.extend(prose.join(" ").split('`').skip(1).step_by(2).map(str::to_owned));
+    }
+    pieces
+}
+
+fn has_option(command: &clap::Command, name: &str) -> bool {
+    command
+        .get_arguments()
+        .any(|arg| arg.get_long_and_visible_aliases().is_some_and(|all| all.contains(&name)))
+}
+
+fn has_option_below(command: &clap::Command, name: &str) -> bool {
+    has_option(command, name) || command.get_subcommands().any(|below| has_option_below(below, name))
+}
+
+/// The options in `piece` that its command lacks; if it starts with an option, those that every command lacks.
+fn unknown_options(piece: &str, root: &clap::Command) -> Vec<String> {
+    let typed = piece.split_once("lifeboat ").map_or(piece, |(_, typed)| typed);
+    let mut words = typed.split(['|', '#', ';']).next().unwrap().split_whitespace().peekable();
+    let mut command = root;
+    while let Some(below) = words.peek().and_then(|word| command.find_subcommand(word)) {
+        command = below;
+        words.next();
+    }
+    let is_ours = !std::ptr::eq(command, root) || piece.starts_with("--");
+    let options = words.take_while(|word| *word != "--").filter_map(|word| word.strip_prefix("--"));
+    let names = options.map(|word| word.split(['=', '\'', '"']).next().unwrap());
+    names.filter(|name| is_ours && !has_option_below(command, name)).map(str::to_owned).collect()
+}
+
+#[test]
+fn every_option_that_a_guide_names_exists() {
+    let mut root = Cli::command();
+    root.build();
+    for (name, text) in pages() {
+        for piece in code(&text) {
+            assert_eq!(unknown_options(&piece, &root), [""; 0], "{name}: {piece}");
+            for url in piece.split([' ', '\'', '"']).filter_map(|word| word.strip_prefix("s3://")) {
+                assert!(!url.contains('?') || S3Options::parse(url).is_ok(), "{name}: {piece}");
+            }
+        }
+    }
+    let wrong = code("Use `--nonsense`, or\n\n    lifeboat check --repo a --target b   # --c\n");
+    let found: Vec<String> = wrong.iter().flat_map(|piece| unknown_options(piece, &root)).collect();
+    assert_eq!(found, ["target", "nonsense"]);
+}
+
+#[test]
+fn every_setting_that_a_guide_names_exists() {
+    // Names in other programs' files, and in a dump's manifest.
+    const FOREIGN: &[&str] = &["pg_", "counts_in_order"];
+    let files = manual::pages(Cli::command()).into_iter().filter(|page| page.section == 5);
+    let reference: String = files.map(|page| page.roff).collect();
+    let is_in_name = |c: char| c.is_ascii_lowercase() || c == '_';
+    let known: BTreeSet<&str> = reference.split(|c| !is_in_name(c)).collect();
+    let mut seen = 0;
+    for (name, text) in pages() {
+        for piece in code(&text) {
+            let key = piece.split(" = ").next().unwrap();
+            let is_setting = key.contains('_') && key.chars().all(is_in_name);
+            if is_setting && !FOREIGN.iter().any(|start| key.starts_with(start)) {
+                assert!(known.contains(key), "{name}: there is no setting {key}");
+                seen += 1;
+            }
+        }
+    }
+    assert!(seen > 20, "only {seen} settings were found");
+}
