@@ -18,8 +18,9 @@ use crate::health::seen::Seen;
 use crate::notify::entry::State;
 use crate::notify::outbox::Outbox;
 use crate::plan::apply::cut_off::{InterruptedRun, cut_off};
+use crate::repo::census::{Census, Standing};
 use crate::repo::open::Repository;
-use crate::repo::visible;
+use crate::repo::twins;
 use crate::rescue::state::{self as rescues, Rescue};
 use crate::runbook::runs::Runs;
 use crate::sys::clock::SystemClock;
@@ -161,16 +162,21 @@ pub fn refresh(context: &Context) -> Result<Option<ErrorKind>, Failure> {
 fn ask(context: &Context, job: &JobSettings, title: &str) -> Result<(), Failure> {
     let repository = opening::repository(context, Some(job), Role::Maintainer)?;
     kits::look_for_key(context, repository.client());
-    learn(context, &repository, title)
+    if opening::warn_of_losses(context, &learn(context, &repository, title)?) {
+        context.has_lost_snapshots.set(true);
+    }
+    Ok(())
 }
 
-/// Records the snapshots that `repository` has now.
-pub fn learn(context: &Context, repository: &Repository, title: &str) -> Result<(), Failure> {
-    let listed = visible::list(repository.client(), repository.keyring())?;
-    let snapshots: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
+/// Records the snapshots that `repository` has now, and returns their census.
+pub fn learn(context: &Context, repository: &Repository, title: &str) -> Result<Census, Failure> {
+    let census = opening::census(context, repository)?;
+    let mut snapshots: Vec<_> = census.snapshots(Standing::There).cloned().collect();
+    twins::distinguish(snapshots.iter_mut());
     let packs = repository.client().list("packs/")?;
     let bytes = packs.iter().map(|pack| pack.size).sum();
     let machine = repository.machine_id();
     let seen = Seen::new(title, &snapshots, bytes, machine.as_deref(), SystemClock.now());
-    Ok(seen.save(&context.state_dir()?)?)
+    seen.save(&context.state_dir()?)?;
+    Ok(census)
 }

@@ -18,8 +18,7 @@ use crate::cli::secrets::{PassphraseSource, TRIES};
 use crate::cli::settings::model::JobSettings;
 use crate::crypto::identities::{IdentitySet, unlock_file};
 use crate::crypto::prompts::Prompts;
-use crate::maintain::collect::lost;
-use crate::repo::chain;
+use crate::repo::census::{Census, take};
 use crate::repo::clock;
 use crate::repo::config::{Config, ConfigError};
 use crate::repo::copies;
@@ -28,8 +27,6 @@ use crate::repo::pin::Known;
 use crate::repo::revoke;
 use crate::repo::slots::SlotError;
 use crate::repo::slots::export::{Exported, is_export};
-use crate::repo::snapshot;
-use crate::repo::visible::Visibility;
 use crate::store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -248,15 +245,23 @@ pub fn refuse_single_replica(
 
 /// True if the record of a snapshot is gone, and nobody has accepted that.
 pub fn has_lost_records(context: &Context, repository: &Repository) -> Result<bool, Failure> {
-    let (client, keyring) = (repository.client(), repository.keyring());
-    let visibility = Visibility::read(client, keyring)?;
-    let is_lost = lost::refuse(repository, &snapshot::list_all(client, keyring)?, &visibility).is_err();
+    Ok(warn_of_losses(context, &census(context, repository)?))
+}
+
+/// The census of the repository, at the time of `--as-of` if that is given.
+pub fn census(context: &Context, repository: &Repository) -> Result<Census, Failure> {
+    Ok(if context.global.as_of.is_some() { take::past(repository) } else { take::now(repository) }?)
+}
+
+/// Says so, and returns true, if `census` has a loss that nobody has accepted.
+pub fn warn_of_losses(context: &Context, census: &Census) -> bool {
+    let is_lost = census.open_losses().next().is_some();
     if is_lost {
         context
             .output
             .warn("the record of a snapshot is lost and cannot be rebuilt; `lifeboat check` says more");
     }
-    Ok(is_lost)
+    is_lost
 }
 
 /// Keeps other processes on this machine from writing epoch records, on a store without conditional writes:
@@ -410,7 +415,7 @@ fn warn_of_loss(context: &Context, repository: &Repository) {
     if context.global.as_of.is_some() {
         return;
     }
-    let lost = chain::lost(repository.client(), repository.keyring(), &repository.history_dir());
+    let lost = take::lost_heads(repository);
     let Some(first) = lost.first() else { return };
     context.has_lost_snapshots.set(true);
     let options: Vec<String> = lost.iter().map(|key| format!("--accept {key}")).collect();

@@ -16,10 +16,9 @@ use crate::base::limits;
 use crate::base::monitor::{Interrupt, Silent};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{Failure, Outcome};
-use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect;
 use crate::repo::config::site::{Site, recognise};
 use crate::repo::config::{Config, ConfigError};
-use crate::repo::epoch;
 use crate::repo::layout::CONFIG_KEY;
 use crate::repo::spare;
 use crate::store::client::Client;
@@ -155,12 +154,7 @@ pub fn no_replicas() -> Failure {
 /// Makes every listing depend on all required replicas, and fails if one is already known to be away. That is
 /// necessary before snapshots are declared invalid: the missing replica may have the last copy of one.
 pub fn demand_all(client: &Client) -> Result<(), Failure> {
-    let Some(replicas) = client.store().replicas() else { return Ok(()) };
-    replicas.set().demand_all();
-    match (client.list(epoch::PREFIX), client.away()) {
-        (Err(_), away) if !away.is_empty() => Err(CollectError::Away { away: away.join(", ") }.into()),
-        (listed, _) => Ok(listed.map(drop)?),
-    }
+    Ok(collect::replicas::demand_all(client)?)
 }
 
 pub fn set_of(client: &Client) -> Result<&Arc<Set>, Failure> {

@@ -308,7 +308,7 @@ mod tests {
         assert_eq!(here.claim("r", &claim("r-1", "a"), false, TIME).unwrap().ignored.len(), 1);
         here.release("r", "r-1", TIME).unwrap();
         here.claim("r", &claim("r-2", "a"), false, TIME).unwrap();
-        fixture.client.delete(&key(2)).unwrap();
+        fixture.client.finish(fixture.client.store().delete(&key(2))).unwrap();
         let Standing { number, claim: present, .. } = here.claim_of("r").unwrap();
         assert_eq!((number, present), (3, Some(claim("r-2", "a"))));
     }

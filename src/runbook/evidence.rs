@@ -400,7 +400,7 @@ mod tests {
         let read = archive.fetch_journal("r-1").unwrap();
         assert_eq!((read.lines, read.ignored.len()), (fixture.own(), 1));
         assert!(read.ignored[0].contains("journal-99999999 is not valid evidence"), "{:?}", read.ignored);
-        fixture.client.delete(&key("journal-00000000")).unwrap();
+        fixture.client.finish(fixture.client.store().delete(&key("journal-00000000"))).unwrap();
         fixture.client.create(&key("journal-00000000"), "rubbish".into()).unwrap();
         let error = archive.fetch_journal("r-1").unwrap_err();
         assert!(error.to_string().contains("line 1 of the run is missing"), "{error}");

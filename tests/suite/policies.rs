@@ -150,7 +150,8 @@ impl Roles {
         let client = self.client("writer");
         for meta in client.list("").unwrap() {
             let is_passing = meta.key.as_str().starts_with("sessions/");
-            let is_refused = matches!(client.delete(&meta.key), Err(StoreError::Denied { .. }));
+            let is_refused =
+                matches!(client.finish(client.store().delete(&meta.key)), Err(StoreError::Denied { .. }));
             assert!(is_refused || is_passing, "{} was deleted", meta.key);
         }
         // A `put` names no condition.

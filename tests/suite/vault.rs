@@ -121,7 +121,7 @@ fn attack(url: &str, is_locked: bool) {
             client.put(&meta.key, Bytes::from_static(b"pay up")).unwrap();
         }
         if n % 4 != 0 {
-            client.delete(&meta.key).unwrap();
+            client.finish(client.store().delete(&meta.key)).unwrap();
         }
         let versions = client.finish(vault.versions(meta.key.as_str())).unwrap();
         let is_own = |version: &&ObjectVersion| !version.is_marker && version.size == meta.size;

@@ -124,7 +124,7 @@ fn a_gateway_shows_the_retention_and_the_past_of_a_deleted_object() {
     let then = SystemClock.now();
     // Listings have whole seconds.
     thread::sleep(Duration::from_millis(1100));
-    client.delete(&key).unwrap();
+    client.finish(client.store().delete(&key)).unwrap();
     let versions = client.finish(vault.versions("packs/")).unwrap();
     assert!(past::at(&versions, then).is_some(), "{versions:?}");
 }

@@ -41,9 +41,6 @@ const UPLOAD_GRACE: Duration = Duration::from_secs(15);
 /// Maximum number of warnings quoted in the alarm for an incomplete backup.
 const WARNINGS_QUOTED: usize = 10;
 
-/// Maximum number of restarts after a prune has invalidated the backup.
-const RESTARTS_MAX: usize = 5;
-
 /// Take a snapshot of files, or of a program's output
 ///
 /// Takes one snapshot of the given paths, or runs jobs of the configuration.
@@ -414,19 +411,14 @@ fn back_up_until_valid(
     context: &Context,
     task: &Task<'_>,
     repository: &Repository,
-    mut resolved: Resolved,
+    resolved: Resolved,
     engine: &BackupContext<'_>,
 ) -> Result<BackupReport, Failure> {
-    for _ in 0..RESTARTS_MAX {
-        match protected(context, task, repository.clone(), resolved, engine)? {
-            Err(error) if error.is_overtaken() && task.options.source.can_be_repeated() => {}
-            result => return Ok(result?),
-        }
-        let text = "`lifeboat prune` has invalidated this backup; it starts over";
-        engine.monitor.event(Event::Warning(text));
-        resolved = resolve(args, context, task)?;
-    }
-    Ok(protected(context, task, repository.clone(), resolved, engine)??)
+    let mut first = Some(resolved);
+    crate::backup::restart::until_valid(&task.options, engine, || {
+        let resolved = first.take().map_or_else(|| resolve(args, context, task), Ok)?;
+        protected(context, task, repository.clone(), resolved, engine)
+    })
 }
 
 /// Runs the backup inside the job's `Protection`. The outer error comes from setting up the protection, the

@@ -20,10 +20,11 @@ use crate::crypto::derive::random_bytes;
 use crate::health::record::Figures;
 use crate::maintain::check::report::CheckReport;
 use crate::maintain::check::{self, CheckOptions, ReadData, check};
-use crate::repo::chain;
+use crate::repo::census::take;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::remedy::{Remedy, Step};
+use crate::repo::remembered;
 use crate::store::replicas::compare::Comparison;
 use crate::store::replicas::compare::Depth;
 use crate::store::replicas::status::ReplicaState;
@@ -307,10 +308,10 @@ fn remember(
         report.known.accepted.clear();
     }
     let repository = indexed.repository();
-    let lost_heads = || chain::lost(repository.client(), repository.keyring(), &repository.history_dir());
+    let lost_heads = || take::lost_heads(repository);
     let lost = if args.accept.is_empty() { Vec::new() } else { lost_heads() };
     for object in args.accept.iter().filter(|object| *object != NONE) {
-        let was_lost = chain::acknowledge(&repository.history_dir(), object)? && lost.contains(object);
+        let was_lost = remembered::acknowledge(&repository.history_dir(), object)? && lost.contains(object);
         if !report.accept(object) && !was_lost {
             is_accepted = false;
             let text = format!("nothing is wrong with {object}, so there is nothing to accept");

@@ -18,8 +18,6 @@ use crate::maintain::collect::report::{CollectReport, Ending};
 use crate::maintain::collect::{self, CollectOptions, collect};
 use crate::maintain::repair::repair_index;
 use crate::repo::open::Repository;
-use crate::repo::snapshot;
-use crate::repo::visible::Visibility;
 use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::{escape, format};
@@ -131,11 +129,7 @@ fn collect_in(
     args: &Args,
     figures: &mut Figures,
 ) -> CommandResult {
-    replicas::demand_all(repository.client())?;
     let _lock = if args.dry_run { None } else { opening::lock_epochs(repository)? };
-    let revoked = || if args.delete_revoked { Ok(()) } else { refuse_revoked(repository) };
-    let (revoked, empty) = repository.client().beside(revoked, || refuse_without_snapshots(repository));
-    empty.and(revoked)?;
     let progress = context.output.progress();
     let interrupt = context.interrupt()?;
     let machine = process::host_name();
@@ -154,6 +148,7 @@ fn collect_in(
         repack: args.repack(),
         takes_over: args.take_over,
         spares_replaced: !args.dry_run,
+        deletes_revoked: args.delete_revoked,
     };
     let report = match collect(collecting, options) {
         Err(CollectError::Replaced) => {
@@ -190,42 +185,6 @@ fn collect_in(
         return Ok(Outcome::Told(ErrorKind::Partial));
     }
     Ok(if args.dry_run { Outcome::Done } else { replicas::ended(context, client) })
-}
-
-fn refuse_revoked(repository: &Repository) -> Result<(), Failure> {
-    let (client, keyring) = (repository.client(), repository.keyring());
-    let visibility = Visibility::read_collected(client, keyring)?;
-    if visibility.epoch.revoked.is_empty() {
-        return Ok(());
-    }
-    let listed = snapshot::list_all(client, keyring)?;
-    let count =
-        listed.iter().flat_map(|entry| &entry.snapshot).filter(|one| visibility.can_admit(one)).count();
-    if count == 0 {
-        return Ok(());
-    }
-    let count = format::counted(count as u64, "snapshot", "snapshots");
-    Err(Failure::new(
-        ErrorKind::Waiting,
-        format!("nothing is deleted: {count} signed with a removed key appeared after its removal"),
-    )
-    .hint("keep what you trust with `lifeboat undelete`, then run `lifeboat prune --delete-revoked`"))
-}
-
-/// Refuses to prune without any snapshot: that would delete all data, yet the records may just be lost.
-fn refuse_without_snapshots(repository: &Repository) -> Result<(), Failure> {
-    let (client, keyring) = (repository.client(), repository.keyring());
-    if !client.list("snapshots/")?.is_empty() || client.list("packs/")?.is_empty() {
-        return Ok(());
-    }
-    let visibility = Visibility::read(client, keyring)?;
-    // Proceed if an earlier prune has started deleting, or if the ledger lets prune detect lost snapshots.
-    if visibility.epoch.doomed.is_some() || !visibility.ledger.is_empty() {
-        return Ok(());
-    }
-    let text = "there is no snapshot, so nothing is deleted: either no backup has finished yet, or \
-                `snapshots/` is lost and has to be put back from another copy";
-    Err(Failure::new(ErrorKind::NotNow, text))
 }
 
 fn told(report: &CollectReport, args: &Args) -> String {

@@ -31,6 +31,7 @@ mod pieces;
 pub mod prepare;
 mod read;
 pub mod report;
+pub mod restart;
 pub mod roots;
 pub mod run;
 mod scanned;

@@ -95,7 +95,7 @@ fn finish(
     gone: &[PackName],
 ) -> Result<BackupReport, BackupError> {
     let (repository, epoch) = (indexed.repository(), &session.standing().epoch);
-    let chain = match Chain::hold(repository.client(), &repository.history_dir(), &options.host, epoch) {
+    let chain = match Chain::hold(repository, &options.host, epoch) {
         Ok(chain) => chain,
         Err(error) => {
             session.abandon();

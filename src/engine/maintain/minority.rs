@@ -1,8 +1,7 @@
 //! Decides whether under-replicated objects were lost by the other replicas or deleted on purpose.
 //!
 //! Lost objects must be copied back, whereas objects that `prune` deleted while a replica was offline must
-//! not. Listings cannot distinguish the two cases, so this module uses the signed records and the snapshots'
-//! trees.
+//! not. Listings cannot distinguish the two cases, so this module uses the census and the snapshots' trees.
 
 use std::collections::{BTreeSet, HashSet};
 
@@ -11,12 +10,12 @@ use crate::base::ids::{PackName, SnapshotId};
 use crate::base::monitor::{Interrupt, Silent};
 use crate::index::segment::{segment_key, segment_name};
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::lost;
 use crate::maintain::collect::mark::{Choice, mark};
 use crate::pack::reader::{pack_key, pack_name};
+use crate::repo::census::clearance::{Clearance, Revoked};
+use crate::repo::census::{Standing, take};
 use crate::repo::config::generations;
 use crate::repo::forget::{self, DecisionKind};
-use crate::repo::heads::Heads;
 use crate::repo::open::Repository;
 use crate::repo::session::SESSIONS_PREFIX;
 use crate::repo::slots::certificates::is_renewal;
@@ -31,6 +30,8 @@ use crate::repo::{epoch_store, layout, rotate, spare};
 pub struct Classification {
     pub needed: BTreeSet<String>,
     pub garbage: BTreeSet<String>,
+    /// What deleting the garbage takes; `None` while a snapshot is lost or unreadable.
+    pub clearance: Option<Clearance>,
 }
 
 impl Classification {
@@ -56,36 +57,31 @@ pub fn judge(
     keys: &BTreeSet<String>,
     interrupt: &Interrupt,
 ) -> Result<Classification, CollectError> {
-    let (client, keyring) = (repository.client(), repository.keyring());
-    let visibility = Visibility::read(client, keyring)?;
-    let listed =
-        snapshot::list_all(client, keyring).map_err(|error| CollectError::Snapshots(error.into()))?;
+    let census = take::now(repository)?;
+    let (visibility, clearance) = (census.visibility(), census.clearance(Revoked::Keep).ok());
     let (mut verdicts, mut valid, mut shown) = (Classification::default(), HashSet::new(), Vec::new());
-    let heads = Heads::read(client, &visibility.epoch)?;
-    let mut knows_all = lost::refuse(repository, &listed, &visibility).is_ok() && !listed.is_empty();
-    for entry in listed {
-        let is_valid = match &entry.snapshot {
-            Ok(snapshot) => visibility.counts(snapshot) || visibility.can_admit(snapshot),
-            Err(_) => !visibility.decisions.is_forgotten(&entry.id) || visibility.ledger.contains(&entry.id),
-        };
-        knows_all &= entry.snapshot.is_ok() || !is_valid;
-        // A collection that has never seen a snapshot did not mean to delete it: this may be the last copy.
-        let is_unseen = |one: &Snapshot| {
-            heads.as_ref().is_some_and(|heads| !heads.covers(&entry.host, &one.id, one.sequence, one.epoch))
-        };
-        if is_valid || !entry.snapshot.as_ref().is_ok_and(is_unseen) {
-            verdicts.add(snapshot_key(&entry.host, &entry.id), is_valid);
+    for (entry, standing) in census.stored() {
+        let key = snapshot_key(&entry.host, &entry.id);
+        // A forgotten snapshot can still be brought back, unless it is unreadable and no ledger expects it.
+        let is_given_up = standing == Standing::Forgotten && entry.snapshot.is_err();
+        if standing != Standing::Void && (!is_given_up || visibility.ledger.contains(&entry.id)) {
+            verdicts.add(key, true);
+            valid.insert(entry.id);
+            shown.extend(entry.snapshot.as_ref().ok().cloned());
+        } else if clearance.as_ref().is_some_and(|clearance| clearance.allows(&key)) {
+            verdicts.add(key, false);
+        } else {
+            // Its decision has to stay as long as it does.
+            valid.extend(is_given_up.then_some(entry.id));
         }
-        valid.extend(is_valid.then_some(entry.id));
-        // Include forgotten snapshots, which can still be brought back.
-        shown.extend(entry.snapshot.ok().filter(|_| is_valid));
     }
-    judge_records(keys, &visibility, &valid, &mut verdicts);
+    let mut knows_all = clearance.is_some() && census.stored().next().is_some();
+    judge_records(keys, visibility, &valid, &mut verdicts);
     verdicts.needed.extend(needed_keys(repository, keys)?);
     if keys.iter().any(|key| pack_name(key).is_some() || segment_name(key).is_some()) {
         let survey = repository.clone().survey_all()?;
         let packs: HashSet<PackName> = keys.iter().filter_map(|key| pack_name(key)).collect();
-        let needed = needed_packs(&survey, &shown, &packs, &visibility, interrupt)?;
+        let needed = needed_packs(&survey, &shown, &packs, visibility, interrupt)?;
         // A lost or damaged snapshot could need any pack, so in that case no data is classed as garbage.
         knows_all &= needed.is_some();
         let mut rule = |key, is_needed| {
@@ -103,10 +99,10 @@ pub fn judge(
             rule(segment_key(&name), !index.described_in(&[name].into()).is_disjoint(&needed));
         }
     }
-    if epoch_store::is_undecided(client, &visibility.epoch) {
+    if epoch_store::is_undecided(repository.client(), &visibility.epoch) {
         verdicts.garbage.clear();
     }
-    Ok(Classification { needed: &verdicts.needed & keys, garbage: &verdicts.garbage & keys })
+    Ok(Classification { needed: &verdicts.needed & keys, garbage: &verdicts.garbage & keys, clearance })
 }
 
 /// Classifies the sessions, decisions and epoch records among `keys`; `valid` are the snapshots that count.

@@ -24,12 +24,13 @@ use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::segments::{self, Sound};
 use crate::pack::directory::Directory;
 use crate::pack::reader::pack_key;
+use crate::repo::census::clearance::KeptAside;
 use crate::repo::copies::has_copies;
 use crate::repo::damage::BadPack;
+use crate::repo::epoch_store;
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 use crate::repo::survey::{Survey, gone_packs};
-use crate::repo::{aside, epoch_store};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 
@@ -72,8 +73,7 @@ pub fn set_aside(
     for finding in found.findings.iter().filter(|one| one.is_useless && segment_name(&one.object).is_none()) {
         let key = Key::new(&finding.object)?;
         if !is_dry_run {
-            report.kept_aside.extend(aside::keep(repository, &key)?);
-            match repository.client().delete(&key) {
+            match KeptAside::keep(repository, &[&key], &mut report.kept_aside)?.delete(repository.client()) {
                 // The finding stays, and can be accepted.
                 Err(StoreError::Denied { .. }) => continue,
                 deleted => deleted?,
@@ -140,8 +140,7 @@ pub fn repair_index(
     // Delete the damaged segments last, once their packs have been re-indexed.
     for name in damaged.iter().filter(|_| !is_dry_run) {
         let key = Key::new(segment_key(name))?;
-        report.kept_aside.extend(aside::keep(repository, &key)?);
-        repository.client().delete(&key)?;
+        KeptAside::keep(repository, &[&key], &mut report.kept_aside)?.delete(repository.client())?;
     }
     Ok(report)
 }

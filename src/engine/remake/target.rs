@@ -13,11 +13,8 @@ use crate::repo::chain::Chain;
 use crate::repo::forget::{Decisions, New, decide};
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
-use crate::repo::session::Session;
+use crate::repo::session::{Session, until_valid};
 use crate::repo::snapshot::Snapshot;
-
-/// Maximum attempts at a snapshot that garbage collection keeps invalidating.
-const ATTEMPTS_MAX: usize = 5;
 
 pub struct Target<'a> {
     repository: Repository,
@@ -53,13 +50,13 @@ impl<'a> Target<'a> {
         host: &str,
         mut make: impl FnMut(&Place<'_>) -> Result<Option<Snapshot>, RemakeError>,
     ) -> Result<Option<Snapshot>, RemakeError> {
-        for _ in 1..ATTEMPTS_MAX {
-            match self.try_commit(host, &mut make) {
-                Err(error) if error.is_overtaken() => self.opened = None,
-                result => return result,
+        let attempt = |is_restart| {
+            if is_restart {
+                self.opened = None;
             }
-        }
-        self.try_commit(host, &mut make)
+            self.try_commit(host, &mut make)
+        };
+        until_valid(attempt, RemakeError::is_overtaken)
     }
 
     fn try_commit(
@@ -70,10 +67,10 @@ impl<'a> Target<'a> {
         let (session, opened) = self.begin(host)?;
         let made = self.write(&session, &opened, make);
         self.opened = Some(opened);
-        let (client, keyring) = (self.repository.client(), self.repository.keyring());
+        let keyring = self.repository.keyring();
         let held = made.and_then(|made| {
             let Some(snapshot) = made else { return Ok(None) };
-            let chain = Chain::hold(client, &self.repository.history_dir(), host, &session.standing().epoch)?;
+            let chain = Chain::hold(&self.repository, host, &session.standing().epoch)?;
             Ok(Some((snapshot, chain)))
         });
         let (mut snapshot, chain) = match held {

@@ -31,7 +31,6 @@ use crate::store::key::Key;
 use crate::store::refetch::Unread;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir};
-use crate::sys::parallel;
 
 const SIGN_CONTEXT: &str = "epoch";
 /// Magic bytes at the start of a list; the last byte is the version.
@@ -343,17 +342,6 @@ pub fn read_packs(client: &Client, name: &ListName) -> Result<HashSet<PackName>,
 pub fn read_ledger(client: &Client, epoch: &Epoch) -> Result<HashSet<SnapshotId>, EpochError> {
     let Some(name) = &epoch.ledger else { return Ok(HashSet::new()) };
     Ok(read_list(client, name)?.into_iter().map(SnapshotId).collect())
-}
-
-/// Deletes old records, and lists that can never be used again.
-pub fn clear_away(client: &Client, newest: &Epoch) -> Result<(), EpochError> {
-    let listed = client.list(PREFIX).map_err(EpochError::Store)?;
-    let mut spent = spare::doubled(listed.iter().map(|meta| meta.key.as_str()));
-    spent.retain(|key| is_spent(key, newest));
-    let spent: Vec<&str> = spent.into_iter().collect();
-    let delete = |key: &&str| Key::new(*key).and_then(|key| spare::delete(client, &key));
-    parallel::try_map(client.at_once(spent.len()), &spent, delete).map_err(EpochError::Store)?;
-    Ok(())
 }
 
 /// Whether `key` is an old record, or a list that can never be used again.

@@ -3,6 +3,7 @@
 pub mod aside;
 pub mod attachment;
 pub mod author;
+pub mod census;
 pub mod certificate;
 pub mod chain;
 pub mod choose;
@@ -29,6 +30,7 @@ pub mod publisher;
 pub mod read;
 pub mod record;
 pub mod remedy;
+pub mod remembered;
 pub mod revoke;
 pub mod rotate;
 pub mod session;

@@ -29,6 +29,25 @@ use crate::sys::process::beside;
 pub const SESSIONS_PREFIX: &str = "sessions/";
 pub const SESSION_CONTEXT: &str = "session";
 
+/// How often a snapshot is begun anew while collections keep overtaking it.
+const RESTARTS_MAX: usize = 5;
+
+/// Runs `attempt` until no collection has overtaken it, which `is_overtaken` tells from its error. Each
+/// attempt begins its own session, and is told whether it is a restart.
+pub fn until_valid<T, E>(
+    mut attempt: impl FnMut(bool) -> Result<T, E>,
+    is_overtaken: impl Fn(&E) -> bool,
+) -> Result<T, E> {
+    let mut result = attempt(false);
+    for _ in 0..RESTARTS_MAX {
+        if !result.as_ref().is_err_and(&is_overtaken) {
+            break;
+        }
+        result = attempt(true);
+    }
+    result
+}
+
 /// The session record of a running backup: the object `sessions/<host>/<id>`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SessionRecord {

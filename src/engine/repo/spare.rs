@@ -99,7 +99,7 @@ pub fn replace(client: &Client, key: &Key, body: Bytes) -> Result<(), StoreError
 }
 
 /// Deletes an object and its copy.
-pub fn delete(client: &Client, key: &Key) -> Result<(), StoreError> {
+pub(crate) fn delete(client: &Client, key: &Key) -> Result<(), StoreError> {
     client.delete(&spare_key(key)?)?;
     client.delete(key)
 }

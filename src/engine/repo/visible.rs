@@ -67,13 +67,6 @@ impl Visibility {
         Ok((Self { epoch, ledger, decisions: Decisions::read(client, keyring)? }, Some(damage)))
     }
 
-    /// The snapshots that must be stored: those in the ledger, and protected ones.
-    pub fn expected(&self) -> HashSet<SnapshotId> {
-        // A collection can only have deleted a snapshot whose protection had ended by then.
-        let protected = self.decisions.protected(self.epoch.time).into_keys();
-        protected.filter(|id| !self.decisions.is_forgotten(id)).chain(self.ledger.iter().copied()).collect()
-    }
-
     pub fn shows(&self, snapshot: &Snapshot) -> bool {
         self.counts(snapshot) && !self.decisions.is_forgotten(&snapshot.id)
     }

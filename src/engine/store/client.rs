@@ -154,7 +154,8 @@ impl Client {
         }
     }
 
-    pub fn delete(&self, key: &Key) -> Result<(), StoreError> {
+    /// Only the engine deletes, and what snapshots may need only through `repo::census::clearance`.
+    pub(crate) fn delete(&self, key: &Key) -> Result<(), StoreError> {
         self.finish(self.store.delete(key))
     }
 

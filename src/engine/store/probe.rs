@@ -75,6 +75,11 @@ pub fn spare_key(client: &Client) -> Result<Key, StoreError> {
     Key::new(format!("probe/{}/spare", hex::encode(&bytes)))
 }
 
+/// Deletes an object that was written under a [`spare_key`], and no other.
+pub fn remove(client: &Client, key: &Key) -> Result<(), StoreError> {
+    if key.as_str().starts_with("probe/") { client.delete(key) } else { Ok(()) }
+}
+
 fn reads_after_writes(client: &Client, key: &Key, body: &Bytes) -> Result<Option<&'static str>, StoreError> {
     if client.get_bounded(key, 2 * BODY_BYTES)? != *body {
         return Ok(Some("what is read differs from what was written"));

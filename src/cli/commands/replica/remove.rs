@@ -9,6 +9,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::crypto::derive::random_bytes;
+use crate::repo::census::clearance::{Clearance, Redundant};
 use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::store::replicas::compare::{Compared, Comparison, Depth};
@@ -28,25 +29,27 @@ pub fn run(args: &RemoveArgs, context: &Context) -> CommandResult {
     if let Some(why) = spec::fault(&left, None) {
         return Err(Failure::usage(format!("without `{}`, {why}", args.name)));
     }
-    let comparison = status::compare(context, &client, Depth::deep_if(args.delete_objects))?;
+    let (comparison, clearance) =
+        status::compare_and_clear(context, &client, Depth::deep_if(args.delete_objects))?;
     if !comparison.replicas[at].is_reachable {
         return Err(unreadable(&args.name));
     }
-    let only_here = only_at(&comparison, at, &client)?;
+    let redundant = judge(&comparison, clearance.as_ref(), at, &client)?;
+    let only_here = redundant.as_ref().err().cloned().unwrap_or_default();
     let mut deleted = 0;
     if args.delete_objects {
         if comparison.replicas.iter().any(Compared::is_damaged) {
             return Err(Failure::new(ErrorKind::Damage, "the replicas' copies differ: nothing was deleted")
                 .hint("`lifeboat replica sync --deep` replaces bad copies with good ones"));
         }
-        if !only_here.is_empty() {
+        let Ok(redundant) = redundant else {
             return Err(Failure::new(
                 ErrorKind::Damage,
                 format!("{} only in `{}`: nothing was deleted", counted(&only_here), args.name),
             )
             .hint(format!("`lifeboat replica sync --from {}` copies them", args.name)));
-        }
-        deleted = delete_all(&client, at)?;
+        };
+        deleted = delete_all(&client, at, redundant)?;
     }
     if context.output.json {
         context.output.document(&object! {
@@ -91,11 +94,16 @@ fn counted(keys: &[String]) -> String {
     format::counted(keys.len() as u64, "object is", "objects are")
 }
 
-/// Objects that only the replica at index `at` has, excluding garbage.
-fn only_at(comparison: &Comparison, at: usize, client: &Client) -> Result<Vec<String>, Failure> {
+/// The permission to empty the replica at index `at`, or the objects that only it has, excluding garbage.
+fn judge(
+    comparison: &Comparison,
+    clearance: Option<&Clearance>,
+    at: usize,
+    client: &Client,
+) -> Result<Result<Redundant, Vec<String>>, Failure> {
     let set = replicas::set_of(client)?;
-    let garbage = comparison.replicas[at].garbage.iter();
-    let mut elsewhere: BTreeSet<Key> = garbage.filter_map(|key| Key::new(key.clone()).ok()).collect();
+    let garbage: BTreeSet<String> = comparison.replicas[at].garbage.iter().cloned().collect();
+    let mut elsewhere: BTreeSet<Key> = BTreeSet::new();
     for (other, one) in comparison.replicas.iter().enumerate() {
         if other != at && one.is_reachable {
             let listed = client
@@ -107,13 +115,10 @@ fn only_at(comparison: &Comparison, at: usize, client: &Client) -> Result<Vec<St
     }
     let member = &set.members()[at];
     let store = member.store().ok_or_else(|| unreadable(&member.spec.name))?;
-    let own = Client::new(store)?.list("")?;
+    let held = Client::new(store)?.list("")?.into_iter().map(|meta| meta.key).collect();
     // Ignore objects that are queued for deletion on this replica.
-    Ok(own
-        .into_iter()
-        .filter(|meta| !elsewhere.contains(&meta.key) && !member.queue.hides(&meta.key))
-        .map(|meta| meta.key.to_string())
-        .collect())
+    let is_elsewhere = |key: &Key| elsewhere.contains(key) || member.queue.hides(key);
+    Ok(Redundant::of(held, is_elsewhere, &garbage, clearance))
 }
 
 /// Fails if an object written to `single`, the replica `at`, appears on another replica: a link, a mount or
@@ -129,7 +134,7 @@ fn refuse_alias(client: &Client, at: usize, single: &Client) -> Result<(), Failu
         copy => Some(copy.map(|_| other)),
     };
     let alias = others.find_map(look);
-    single.delete(&probe)?;
+    crate::store::probe::remove(single, &probe)?;
     let alias = alias.transpose()?;
     alias.map_or(Ok(()), |other| {
         let (name, other) = (&members[at].spec.name, &members[other].spec.name);
@@ -138,21 +143,12 @@ fn refuse_alias(client: &Client, at: usize, single: &Client) -> Result<(), Failu
     })
 }
 
-fn delete_all(client: &Client, at: usize) -> Result<u64, Failure> {
+fn delete_all(client: &Client, at: usize, redundant: Redundant) -> Result<u64, Failure> {
     let members = replicas::set_of(client)?.members();
     let Some(store) = members[at].store() else {
         return Err(Failure::new(ErrorKind::Failed, "the replica cannot be reached: nothing was deleted"));
     };
     let single = Client::new(store)?;
     refuse_alias(client, at, &single)?;
-    let listed = single.list("")?;
-    // The config is deleted last, so that the remains of an interrupted run can still be recognised.
-    let (config, others): (Vec<_>, Vec<_>) =
-        listed.into_iter().partition(|meta| meta.key.as_str() == "config");
-    let mut deleted = 0;
-    for meta in others.into_iter().chain(config) {
-        single.delete(&meta.key)?;
-        deleted += 1;
-    }
-    Ok(deleted)
+    Ok(redundant.delete(&single)?)
 }

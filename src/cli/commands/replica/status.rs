@@ -10,6 +10,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
 use crate::maintain::minority;
+use crate::repo::census::clearance::Clearance;
 use crate::store::client::Client;
 use crate::store::replicas::compare::{Compared, Comparison, Depth};
 use crate::store::replicas::spec::ReplicaSpec;
@@ -115,6 +116,15 @@ pub fn status(context: &Context, is_deep: bool, figures: &mut Figures) -> Comman
 }
 
 pub fn compare(context: &Context, client: &Client, depth: Depth) -> Result<Comparison, Failure> {
+    Ok(compare_and_clear(context, client, depth)?.0)
+}
+
+/// Like [`compare`], with the clearance for what it calls garbage.
+pub fn compare_and_clear(
+    context: &Context,
+    client: &Client,
+    depth: Depth,
+) -> Result<(Comparison, Option<Clearance>), Failure> {
     let interrupt = context.interrupt()?;
     let progress = context.output.progress();
     progress.event(Event::Stage("comparing"));
@@ -124,14 +134,17 @@ pub fn compare(context: &Context, client: &Client, depth: Depth) -> Result<Compa
         return Err(Failure::new(ErrorKind::Interrupted, "interrupted while replicas were compared"));
     }
     let mut compared = compared.ok_or_else(replicas::no_replicas)?;
-    let extra = compared.extra();
+    let (extra, mut clearance) = (compared.extra(), None);
     if extra
         .iter()
         .any(|key| minority::holds_data(key) || key.starts_with("index/") || key.starts_with("decisions/"))
     {
         let opened = opening::repository(context, None, Role::Maintainer);
         match opened.and_then(|repository| Ok(minority::judge(&repository, &extra, interrupt)?)) {
-            Ok(verdicts) => compared.settle(&verdicts.needed, &verdicts.garbage),
+            Ok(verdicts) => {
+                compared.settle(&verdicts.needed, &verdicts.garbage);
+                clearance = verdicts.clearance;
+            }
             Err(failure) => context.output.warning(&format!(
                 "too few replicas have {}; a maintainer's key is needed to tell loss from deletion: {}",
                 format::counted(extra.len() as u64, "object", "objects"),
@@ -139,7 +152,7 @@ pub fn compare(context: &Context, client: &Client, depth: Depth) -> Result<Compa
             )),
         }
     }
-    Ok(compared)
+    Ok((compared, clearance))
 }
 
 /// Maps a comparison to the command's outcome.

@@ -14,6 +14,7 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
 use crate::maintain::minority;
+use crate::repo::census::clearance::Clearance;
 use crate::repo::slots::removal;
 use crate::repo::spare;
 use crate::store::client::Client;
@@ -112,7 +113,7 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
     let which: Vec<usize> = (0..members.len())
         .filter(|at| args.names.is_empty() || args.names.contains(&members[*at].spec.name))
         .collect();
-    let compared = status::compare(context, client, Depth::Listings)?;
+    let (compared, clearance) = status::compare_and_clear(context, client, Depth::Listings)?;
     let from = compared.replicas.iter().filter(|one| Some(&one.name) == args.from.as_ref());
     let asked = from.flat_map(|one| one.extra.iter().chain(&one.unjudged));
     let also: BTreeSet<String> =
@@ -124,8 +125,9 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
             .output
             .warning("data that may have been deleted is not copied; see `lifeboat replica status`");
     }
-    let deleted: Vec<u64> =
-        which.iter().map(|at| delete_records(context, client, &compared.replicas[*at])).collect();
+    let delete =
+        |at: &usize| Some(delete_records(context, client, clearance.as_ref()?, &compared.replicas[*at]));
+    let deleted: Vec<u64> = which.iter().map(|at| delete(at).unwrap_or(0)).collect();
     let interrupt = context.interrupt()?;
     let progress = context.output.progress();
     progress.event(Event::Stage("copying"));
@@ -147,12 +149,12 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
 
 /// Deletes the records that `prune` deleted while this replica was away; returns their number. Other hosts
 /// cannot tell them from records that most replicas have lost, and would raise an alarm after every backup.
-fn delete_records(context: &Context, client: &Client, replica: &Compared) -> u64 {
+fn delete_records(context: &Context, client: &Client, clearance: &Clearance, replica: &Compared) -> u64 {
     let records = replica.garbage.iter().filter(|key| minority::is_record(key));
     let mut count = 0;
     // In reverse order, a snapshot goes before the decision that hides it, and a spare before its original.
     for name in records.rev() {
-        if let Err(error) = Key::new(name).and_then(|key| client.delete(&key)) {
+        if let Err(error) = Key::new(name).and_then(|key| clearance.delete(client, &[key])) {
             context.output.warning(&format!("{name} is left for `lifeboat prune`: {}", chain(&error)));
             break;
         }

@@ -63,7 +63,7 @@ fn look(url: &str, context: &Context) -> Result<Probed, Failure> {
             .map_err(|why| failed(StoreError::Unsupported { location: url.to_owned(), why }))?;
         let spare = probe::spare_key(&client).map_err(failed)?;
         let features = client.finish(S3Store::new(tuning.complete(options), false).features(&spare));
-        let deleted = client.delete(&spare);
+        let deleted = probe::remove(&client, &spare);
         probed.features = Some(features.map_err(failed)?);
         deleted.map_err(failed)?;
     }

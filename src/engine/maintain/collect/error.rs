@@ -16,6 +16,7 @@ use crate::repo::read::ReadError;
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::SnapshotError;
 use crate::store::error::StoreError;
+use crate::text::format;
 
 /// A collection that ended early. Nothing that a snapshot needs was deleted.
 #[derive(Debug, thiserror::Error)]
@@ -44,6 +45,17 @@ pub enum CollectError {
          with `lifeboat check --accept OBJECT`"
     )]
     Lost { count: usize },
+    #[error(
+        "there is no snapshot, so nothing is deleted: either no backup has finished yet, or `snapshots/` is \
+         lost and has to be put back from another copy"
+    )]
+    NoSnapshot,
+    #[error(
+        "nothing is deleted: {} signed with a removed key appeared after its removal; keep what you trust \
+         with `lifeboat undelete`, then run `lifeboat prune --delete-revoked`",
+        format::counted(*.count as u64, "snapshot", "snapshots")
+    )]
+    Revoked { count: usize },
     /// Something that a snapshot needs cannot be read or found.
     #[error("nothing is collected while {path} of snapshot {id} is damaged")]
     Damaged { id: SnapshotId, path: String, source: Box<ReadError> },
@@ -83,6 +95,15 @@ pub enum CollectError {
     Replaced,
     #[error("interrupted; the next run continues from here")]
     Interrupted,
+}
+
+impl From<SnapshotError> for CollectError {
+    fn from(error: SnapshotError) -> Self {
+        match error {
+            SnapshotError::Decisions(error) => CollectError::Decisions(error),
+            error => CollectError::Snapshots(Box::new(error)),
+        }
+    }
 }
 
 impl CollectError {
@@ -134,7 +155,8 @@ impl CollectError {
             | CollectError::Compress(_)
             | CollectError::Seal(_) => ErrorKind::Failed,
             CollectError::OtherMachine { .. } => ErrorKind::Usage,
-            CollectError::Away { .. } | CollectError::Late => ErrorKind::NotNow,
+            CollectError::Away { .. } | CollectError::Late | CollectError::NoSnapshot => ErrorKind::NotNow,
+            CollectError::Revoked { .. } => ErrorKind::Waiting,
             CollectError::Interrupted => ErrorKind::Interrupted,
         }
     }

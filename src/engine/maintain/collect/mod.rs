@@ -7,12 +7,13 @@
 
 pub(super) mod copier;
 pub mod error;
-pub mod lost;
+mod live;
 pub mod mark;
 pub mod repack;
+pub mod replicas;
 pub mod report;
 pub mod segments;
-pub mod sweep;
+mod sweep;
 mod walk;
 
 use std::collections::HashSet;
@@ -23,6 +24,7 @@ use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::role::Role;
 use crate::base::time::Clock;
 use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect::live::Live;
 use crate::maintain::collect::mark::{Choice, Marked, mark};
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::{CollectReport, Ending};
@@ -30,11 +32,9 @@ use crate::maintain::collect::segments::Needless;
 use crate::pack::reader::pack_name;
 use crate::repo::epoch::{Epoch, ListName, Step};
 use crate::repo::epoch_store::{self, EpochError, Newest};
-use crate::repo::heads::Heads;
 use crate::repo::open::Repository;
-use crate::repo::snapshot::{self, Listed, Snapshot};
+use crate::repo::snapshot::Listed;
 use crate::repo::survey::Survey;
-use crate::repo::visible::Visibility;
 use crate::store::error::StoreError;
 
 #[derive(Clone, Copy)]
@@ -62,6 +62,8 @@ pub struct CollectOptions {
     pub takes_over: bool,
     /// Fail with [`CollectError::Replaced`] rather than delete a snapshot that an incomplete one replaces.
     pub spares_replaced: bool,
+    /// Delete snapshots that appeared after their key was removed, rather than wait for a person.
+    pub deletes_revoked: bool,
 }
 
 /// Deletes what no snapshot needs. An error means that this run ended early: nothing that a snapshot needs
@@ -69,6 +71,12 @@ pub struct CollectOptions {
 pub fn collect(context: Context<'_>, options: CollectOptions) -> Result<CollectReport, CollectError> {
     let role = if options.repack.is_some() { Role::Restorer } else { Role::Maintainer };
     context.repository.keyring().need(role, "collecting garbage")?;
+    replicas::demand_all(context.repository.client())?;
+    take_steps(context, options)
+}
+
+/// Takes the steps that the newest epoch record asks for, and clears away what they leave.
+fn take_steps(context: Context<'_>, options: CollectOptions) -> Result<CollectReport, CollectError> {
     let begun = context.clock.elapsed();
     let repository = context.repository.remembering();
     let context = Context { repository: &repository, ..context };
@@ -80,6 +88,7 @@ pub fn collect(context: Context<'_>, options: CollectOptions) -> Result<CollectR
         condemned: None,
         vouched: HashSet::new(),
         listed: Vec::new(),
+        knows_snapshots: false,
         fresh: HashSet::new(),
         report: CollectReport::default(),
     };
@@ -113,7 +122,7 @@ pub fn collect(context: Context<'_>, options: CollectOptions) -> Result<CollectR
             // Objects that another collector deletes in the meantime are not damage.
             Err(error) if error.is_gap() => {
                 if run.newest()?.epoch.number == newest.epoch.number {
-                    return Err(lost::explain(context.repository, error));
+                    return Err(replicas::explain(context.repository, error));
                 }
                 true
             }
@@ -139,32 +148,11 @@ struct Run<'a> {
     vouched: HashSet<PackName>,
     /// The last listing of snapshots, so that no record is read twice.
     listed: Vec<Listed>,
+    /// False while all that this run has seen would look the same if `snapshots/` were lost.
+    knows_snapshots: bool,
     /// Packs that this run has written.
     fresh: HashSet<PackName>,
     report: CollectReport,
-}
-
-/// The snapshots at one moment.
-struct Live {
-    visibility: Visibility,
-    /// The visible ones, sorted by id.
-    snapshots: Vec<Snapshot>,
-    /// Those that are forgotten, and not void yet.
-    forgotten: Vec<Snapshot>,
-    /// The number of stored ones that are forgotten or void.
-    hidden: usize,
-}
-
-impl Live {
-    /// True if a visible snapshot lacks data that a forgotten version of it refers to.
-    fn has_replaced(&self, repository: &Repository) -> bool {
-        let mut incomplete = self.snapshots.iter().filter(|one| one.is_incomplete_version());
-        incomplete.any(|new| self.forgotten.iter().any(|old| new.has_lost_more_than(old, repository.id())))
-    }
-
-    fn ids(&self) -> Vec<SnapshotId> {
-        self.snapshots.iter().map(|snapshot| snapshot.id).collect()
-    }
 }
 
 impl Run<'_> {
@@ -211,30 +199,20 @@ impl Run<'_> {
         epoch_store::successor(newest, self.context.machine, self.context.clock.now())
     }
 
-    /// The valid snapshots, from a new listing.
+    /// The snapshots, from a new listing. Fails if nothing may be deleted.
     fn live(&mut self) -> Result<Live, CollectError> {
-        let repository = self.context.repository;
-        let (client, keyring) = (repository.client(), repository.keyring());
-        let visibility = Visibility::read(client, keyring)?;
-        if let Some((key, what)) = visibility.decisions.damaged.first() {
-            return Err(CollectError::Decision { key: key.to_string(), what: what.clone() });
+        let live = Live::take(self.context.repository, &self.options, std::mem::take(&mut self.listed))?;
+        // With a ledger, the census has judged each snapshot that is gone.
+        self.knows_snapshots |= !live.census.is_bare() || !live.census.visibility().ledger.is_empty();
+        Ok(live)
+    }
+
+    /// Like [`Self::live`], but fails unless the snapshots may decide which packs are garbage.
+    fn live_to_judge_packs(&mut self) -> Result<Live, CollectError> {
+        let (live, repository) = (self.live()?, self.context.repository);
+        if !self.knows_snapshots && !repository.client().list("packs/")?.is_empty() {
+            return Err(CollectError::NoSnapshot);
         }
-        let (mut snapshots, mut forgotten) = (Vec::new(), Vec::new());
-        let listed = snapshot::list_again(client, keyring, std::mem::take(&mut self.listed))
-            .map_err(|error| CollectError::Snapshots(Box::new(error)))?;
-        lost::refuse(repository, &listed, &visibility)?;
-        let stored = listed.len();
-        for entry in listed {
-            match entry.snapshot {
-                Ok(ref snapshot) if visibility.shows(snapshot) => snapshots.push(snapshot.clone()),
-                Ok(ref snapshot) => forgotten.extend(visibility.counts(snapshot).then(|| snapshot.clone())),
-                Err(_) if visibility.decisions.is_forgotten(&entry.id) => {}
-                Err(source) => return Err(CollectError::Snapshot { id: entry.id, source: Box::new(source) }),
-            }
-            self.listed.push(entry);
-        }
-        snapshots.sort_unstable_by_key(|snapshot| snapshot.id);
-        let live = Live { visibility, hidden: stored - snapshots.len(), snapshots, forgotten };
         if self.options.spares_replaced && live.has_replaced(repository) {
             return Err(CollectError::Replaced);
         }
@@ -253,12 +231,11 @@ impl Run<'_> {
         monitor.event(Event::Stage("finding out what is needed"));
         // The index is read after the snapshots were listed, so it contains everything that they need.
         let survey = repository.clone().survey(doomed)?;
-        survey.indexed.index().revoke(live.visibility.epoch.revoked.iter().map(|key| key.0));
+        survey.indexed.index().revoke(live.revoked().into_iter());
         if let Some(damaged) = survey.indexed.index().damaged().first() {
             return Err(CollectError::Segment { name: damaged.name, what: damaged.error.to_string() });
         }
-        let revoked = live.visibility.epoch.revoked.iter().map(|key| key.0).collect();
-        let choice = Choice { condemned, doomed, revoked, earlier };
+        let choice = Choice { condemned, doomed, revoked: live.revoked(), earlier };
         let marked = mark(&survey, &live.snapshots, &choice, monitor, interrupt)?;
         self.vouched = survey.indexed.index().vouched();
         Ok((survey, marked))
@@ -274,10 +251,10 @@ impl Run<'_> {
 
     /// Reports what a run would do.
     fn foresee(&mut self, newest: &Newest, step: Step) -> Result<(), CollectError> {
-        let live = self.live()?;
+        let live = self.live_to_judge_packs()?;
         let doomed = self.packs(newest.epoch.doomed)?;
         let (survey, marked) = self.mark(&live, &HashSet::new(), &doomed, None)?;
-        self.report.foresee(&survey.stored, &marked, live.hidden)?;
+        self.report.foresee(&survey.stored, &marked, live.hidden())?;
         for name in self.wasteful(&survey, &marked)? {
             self.report.foresee_repack(survey.stored[&name], marked.needed[&name]);
         }
@@ -299,7 +276,7 @@ impl Run<'_> {
 
     /// Condemns the packs that no snapshot needs, if there is anything to collect or to record.
     fn condemn(&mut self, newest: &Newest, has_begun: &mut bool) -> Result<bool, CollectError> {
-        let live = self.live()?;
+        let live = self.live_to_judge_packs()?;
         let (mut survey, mut marked) = self.mark(&live, &HashSet::new(), &HashSet::new(), None)?;
         let Context { repository, monitor, interrupt, .. } = self.context;
         let wasteful = self.wasteful(&survey, &marked)?;
@@ -335,8 +312,10 @@ impl Run<'_> {
         let unneeded: Vec<[u8; 16]> =
             all.filter(|name| !marked.needed.contains_key(name)).map(|name| name.0).collect();
         // Even without garbage, new snapshots have to enter the ledger, or their loss would go unnoticed.
-        let is_recorded = live.snapshots.iter().all(|one| live.visibility.ledger.contains(&one.id));
-        if unneeded.is_empty() && live.hidden == 0 && is_recorded {
+        let is_recorded = live.snapshots.iter().all(|one| live.census.visibility().ledger.contains(&one.id));
+        let (hidden, ids) = (live.hidden(), live.ids());
+        self.listed = live.census.into_listed();
+        if unneeded.is_empty() && hidden == 0 && is_recorded {
             // If time ran out while repacking, the caller has to report that.
             return Ok(self.is_late());
         }
@@ -345,7 +324,7 @@ impl Run<'_> {
             let epoch = self.successor(newest).condemn(list);
             if self.write(&epoch)? {
                 *has_begun = true;
-                self.condemned = Some((epoch.number, live.ids()));
+                self.condemned = Some((epoch.number, ids));
             }
             Ok(true)
         };
@@ -368,8 +347,8 @@ impl Run<'_> {
     /// Dooms the packs that are still not needed, and records which older snapshots are valid.
     fn doom(&mut self, newest: &Newest) -> Result<bool, CollectError> {
         let client = self.context.repository.client();
-        let (condemned, heads) = (self.packs(newest.epoch.condemned)?, Heads::read(client, &newest.epoch)?);
-        let live = self.live()?;
+        let condemned = self.packs(newest.epoch.condemned)?;
+        let live = self.live_to_judge_packs()?;
         let (since, ids) = (newest.epoch.since, live.ids());
         let before = self.condemned.take().filter(|(number, before)| *number == since && *before == ids);
         let doomed: Vec<PackName> = match before {
@@ -386,21 +365,12 @@ impl Run<'_> {
                 condemned.into_iter().filter(|name| !marked.needed.contains_key(name)).collect()
             }
         };
-        if live.visibility.epoch.number != newest.epoch.number {
+        if live.census.visibility().epoch.number != newest.epoch.number {
             return Ok(true);
         }
-        let mut heads = heads.unwrap_or_else(|| Heads::begin(&newest.epoch));
-        for entry in &self.listed {
-            match &entry.snapshot {
-                Ok(snapshot) if live.visibility.counts(snapshot) => heads.see(&entry.host, snapshot.sequence),
-                Ok(_) => {}
-                Err(_) => heads.see_unreadable(&entry.id),
-            }
-        }
-        // Later snapshots are valid without the ledger. It names them so that their loss is noticed, and the
-        // gaps that this collection leaves before them are not taken for one.
-        let later = live.forgotten.iter().filter(|snapshot| snapshot.epoch >= newest.epoch.floor);
-        let accepted: Vec<[u8; 16]> = live.snapshots.iter().chain(later).map(|one| one.id.0).collect();
+        let (ledger, heads) = live.census.next_lists(&live.clearance);
+        self.listed = live.census.into_listed();
+        let accepted: Vec<[u8; 16]> = ledger.into_iter().map(|id| id.0).collect();
         let doomed = doomed.into_iter().map(|name| name.0).collect();
         let write = |list| epoch_store::write_list(client, newest.next, list);
         let (heads, (ledger, doomed)) = client.beside(
@@ -416,14 +386,16 @@ impl Run<'_> {
     fn delete(&mut self, newest: &Newest) -> Result<bool, CollectError> {
         let doomed = self.packs(newest.epoch.doomed)?;
         let Context { repository, monitor, .. } = self.context;
+        let Live { census, clearance, .. } = self.live()?;
+        let ledger = census.visibility().ledger.clone();
+        self.listed = census.into_listed();
         monitor.event(Event::Stage("deleting"));
-        let listed = std::mem::take(&mut self.listed);
         // Readers already ignore void snapshots, so the order of the two does not matter.
         let (swept, void) = repository.client().beside(
-            || sweep::packs(&self.context, &doomed, &|| self.is_late()),
-            || sweep::void_snapshots(&self.context, listed),
+            || sweep::packs(&self.context, &clearance, &doomed, &|| self.is_late()),
+            || sweep::void_snapshots(&self.context, &clearance),
         );
-        let (swept, (void, ledger)) = (swept?, void?);
+        let (swept, void) = (swept?, void?);
         self.report.snapshots_deleted += void;
         self.report.packs_deleted += swept.deleted;
         self.report.bytes_freed += swept.bytes;
@@ -443,7 +415,7 @@ impl Run<'_> {
         }
         let revoked = &newest.epoch.revoked;
         let needless = Needless { doomed: &doomed, vouched: &self.vouched, revoked };
-        self.report.merged(segments::merge(repository, &needless, &ledger)?);
+        self.report.merged(segments::merge(repository, &clearance, &needless, &ledger)?);
         self.write(&self.successor(newest).retire())?;
         Ok(true)
     }
@@ -451,17 +423,17 @@ impl Run<'_> {
     /// Removes obsolete records.
     fn clear_away(&mut self) -> Result<(), CollectError> {
         let (newest, context, patience) = (self.newest()?, self.context, self.options.patience);
-        let client = context.repository.client();
+        let (client, live) = (context.repository.client(), self.live()?);
         let (decisions, (sessions, epochs)) = client.beside(
-            || sweep::decisions(&context),
+            || sweep::decisions(&context, &live),
             || {
                 client.beside(
-                    || sweep::dead_sessions(&context, patience),
-                    || epoch_store::clear_away(client, &newest.epoch),
+                    || sweep::dead_sessions(&context, &live.clearance, patience),
+                    || sweep::epochs(&context, &live.clearance, &newest.epoch),
                 )
             },
         );
-        decisions.and(sessions).and(epochs.map_err(CollectError::from))
+        decisions.and(sessions).and(epochs)
     }
 }
 

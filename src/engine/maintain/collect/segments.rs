@@ -20,6 +20,7 @@ use crate::index::segment::{
     self, Segment, SegmentError, SegmentHeader, SegmentRows, decode_segment, segment_key, segment_name,
 };
 use crate::maintain::collect::error::CollectError;
+use crate::repo::census::clearance::Clearance;
 use crate::repo::certificate::{Certificate, SignedCertificate};
 use crate::repo::open::Repository;
 use crate::repo::publisher::{Published, verify_segment};
@@ -170,6 +171,7 @@ impl Needless<'_> {
 /// Removes needless rows from all segments, and merges small ones of sessions in `ledger`.
 pub fn merge(
     repository: &Repository,
+    clearance: &Clearance,
     needless: &Needless<'_>,
     ledger: &HashSet<SnapshotId>,
 ) -> Result<Merged, CollectError> {
@@ -198,11 +200,11 @@ pub fn merge(
         of_publisher.must_go |= must_go;
         if of_publisher.rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS {
             let full = std::mem::take(of_publisher);
-            full.replace(repository, &mut merged)?;
+            full.replace(repository, clearance, &mut merged)?;
         }
     }
     for rest in gathered.into_values() {
-        rest.replace(repository, &mut merged)?;
+        rest.replace(repository, clearance, &mut merged)?;
     }
     Ok(merged)
 }
@@ -256,7 +258,12 @@ impl Gathered {
     }
 
     /// Stores the merged segment, then deletes the old ones.
-    fn replace(mut self, repository: &Repository, merged: &mut Merged) -> Result<(), CollectError> {
+    fn replace(
+        mut self,
+        repository: &Repository,
+        clearance: &Clearance,
+        merged: &mut Merged,
+    ) -> Result<(), CollectError> {
         if self.sources.len() < 2 && !self.must_go {
             return Ok(());
         }
@@ -265,7 +272,7 @@ impl Gathered {
             merged.written += 1;
         }
         let old = self.sources.iter().map(|name| Key::new(segment_key(name)));
-        repository.client().delete_all(&old.collect::<Result<Vec<Key>, _>>()?)?;
+        clearance.delete(repository.client(), &old.collect::<Result<Vec<Key>, _>>()?)?;
         merged.deleted += self.sources.len() as u64;
         Ok(())
     }

@@ -6,20 +6,20 @@
 use std::collections::HashSet;
 use std::time::Duration;
 
-use crate::base::ids::{PackName, SnapshotId};
+use crate::base::ids::PackName;
 use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::crypto::sign::PublicKey;
 use crate::maintain::collect::Context;
 use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect::live::Live;
 use crate::pack::reader::pack_name;
-use crate::repo::epoch::Epoch;
-use crate::repo::forget::{self, Decision, DecisionKind, Decisions};
+use crate::repo::census::clearance::Clearance;
+use crate::repo::epoch::{self, Epoch};
+use crate::repo::forget::{self, Decision, DecisionKind};
 use crate::repo::session::{SESSION_CONTEXT, SESSIONS_PREFIX, SessionRecord, parse_session_key};
-use crate::repo::snapshot::{self, Listed, object_key};
 use crate::repo::spare;
-use crate::repo::visible::Visibility;
-use crate::repo::{layout, record};
+use crate::repo::{epoch_store, layout, record};
 use crate::store::key::Key;
 use crate::store::{DELETE_BATCH_MAX, ObjectMeta};
 use crate::sys::parallel;
@@ -67,51 +67,45 @@ pub fn sessions_before(
 }
 
 /// Removes the session records of dead backups.
-pub fn dead_sessions(context: &Context<'_>, patience: Duration) -> Result<(), CollectError> {
+pub fn dead_sessions(
+    context: &Context<'_>,
+    clearance: &Clearance,
+    patience: Duration,
+) -> Result<(), CollectError> {
     let now = context.clock.now();
     let listed = context.repository.client().list(SESSIONS_PREFIX)?;
     for (key, ..) in sessions(context, listed).iter().filter(|(_, record, _)| is_dead(record, now, patience))
     {
-        context.repository.client().delete(key)?;
+        clearance.delete(context.repository.client(), std::slice::from_ref(key))?;
     }
     Ok(())
 }
 
-/// Deletes void snapshots, which can never become valid again. Returns their number and the ledger.
-pub fn void_snapshots(
-    context: &Context<'_>,
-    earlier: Vec<Listed>,
-) -> Result<(u64, HashSet<SnapshotId>), CollectError> {
-    let (client, keyring) = (context.repository.client(), context.repository.keyring());
-    let visibility = Visibility::read(client, keyring)?;
-    let mut void = Vec::new();
-    for entry in snapshot::list_again(client, keyring, earlier)
-        .map_err(|error| CollectError::Snapshots(Box::new(error)))?
-    {
-        let is_void = match &entry.snapshot {
-            Ok(snapshot) => !visibility.counts(snapshot),
-            // An unreadable record, if it was forgotten and no collection has accepted it.
-            Err(_) => visibility.decisions.is_forgotten(&entry.id) && !visibility.ledger.contains(&entry.id),
-        };
-        if is_void {
-            void.push(object_key(&entry.host, &entry.id)?);
-        }
-    }
-    client.delete_all(&void)?;
-    Ok((void.len() as u64, visibility.ledger))
+/// Deletes the snapshots that can never become valid again, and returns their number.
+pub fn void_snapshots(context: &Context<'_>, clearance: &Clearance) -> Result<u64, CollectError> {
+    let void = clearance.records().map(Key::new).collect::<Result<Vec<Key>, _>>()?;
+    clearance.delete(context.repository.client(), &void)?;
+    Ok(void.len() as u64)
+}
+
+/// Deletes old epoch records, and lists that can never be used again.
+pub fn epochs(context: &Context<'_>, clearance: &Clearance, newest: &Epoch) -> Result<(), CollectError> {
+    let client = context.repository.client();
+    let listed = client.list(epoch::PREFIX)?;
+    let names = spare::doubled(listed.iter().map(|meta| meta.key.as_str()));
+    let spent: Vec<&str> = names.into_iter().filter(|key| epoch_store::is_spent(key, newest)).collect();
+    let delete = |key: &&str| clearance.delete_with_spare(client, &Key::new(*key)?);
+    parallel::try_map(client.at_once(spent.len()), &spent, delete)?;
+    Ok(())
 }
 
 /// Removes decisions about deleted snapshots.
-pub fn decisions(context: &Context<'_>) -> Result<(), CollectError> {
-    let (client, keyring) = (context.repository.client(), context.repository.keyring());
-    let decisions = Decisions::read(client, keyring)?;
+pub fn decisions(context: &Context<'_>, live: &Live) -> Result<(), CollectError> {
+    let (client, decisions) = (context.repository.client(), &live.census.visibility().decisions);
     if decisions.all.is_empty() {
         return Ok(());
     }
-    let listed = client.list("snapshots/")?;
-    let id = |meta: &ObjectMeta| snapshot::parse_key(meta.key.as_str()).map(|(_, id)| id);
-    let stored: HashSet<SnapshotId> = listed.iter().filter_map(id).collect();
-    let mut spent = decisions.spent(&stored);
+    let mut spent = decisions.spent(&live.stored_ids());
     // An undo stays while any replica may hold a decision that was not read here, and that it would cancel.
     if let Some(held) = client.with_replicas(|set| set.list_everywhere(layout::DECISIONS_PREFIX)) {
         let read: HashSet<String> = decisions.all.iter().map(|one| forget::name_of(&one.name)).collect();
@@ -120,7 +114,9 @@ pub fn decisions(context: &Context<'_>) -> Result<(), CollectError> {
         });
         spent.retain(|decision| knows_all || decision.kind != DecisionKind::Undo);
     }
-    let delete = |decision: &&Decision| spare::delete(client, &Key::new(forget::name_of(&decision.name))?);
+    let delete = |decision: &&Decision| {
+        live.clearance.delete_with_spare(client, &Key::new(forget::name_of(&decision.name))?)
+    };
     parallel::try_map(client.at_once(spent.len()), &spent, delete)?;
     Ok(())
 }
@@ -136,6 +132,7 @@ pub struct Swept {
 /// Deletes the packs `doomed` until `is_late`, and verifies that they are gone.
 pub fn packs(
     context: &Context<'_>,
+    clearance: &Clearance,
     doomed: &HashSet<PackName>,
     is_late: &(dyn Fn() -> bool + Sync),
 ) -> Result<Swept, CollectError> {
@@ -148,7 +145,7 @@ pub fn packs(
     let there = stored()?;
     let mut swept = Swept::default();
     for batch in there.chunks(DELETE_BATCH_MAX).take_while(|_| !is_late() && !context.interrupt.is_set()) {
-        client.delete_all(&batch.iter().map(|meta| meta.key.clone()).collect::<Vec<Key>>())?;
+        clearance.delete(client, &batch.iter().map(|meta| meta.key.clone()).collect::<Vec<Key>>())?;
         swept.deleted += batch.len() as u64;
         swept.bytes += batch.iter().map(|meta| meta.size).sum::<u64>();
     }

@@ -5,12 +5,13 @@ use crate::base::time::Timestamp;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::pairs::{self, Loss, State};
 use crate::maintain::repair::RepairReport;
+use crate::repo::census::clearance::KeptAside;
 use crate::repo::config::generations;
 use crate::repo::forget::{DecisionKind, Decisions, decide};
 use crate::repo::layout::KEYS_PREFIX;
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::spare::{self, Pair, spare_key};
-use crate::repo::{aside, init, rotate};
+use crate::repo::{init, rotate};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 
@@ -56,10 +57,7 @@ fn mend(
     now: Timestamp,
 ) -> Result<(), CollectError> {
     let (client, copy) = (repository.client(), spare_key(key)?);
-    let mut keep = |keys: &[&Key]| {
-        keys.iter()
-            .try_for_each(|key| aside::keep(repository, key).map(|kept| report.kept_aside.extend(kept)))
-    };
+    let mut keep = |keys: &[&Key]| KeptAside::keep(repository, keys, &mut report.kept_aside);
     match state {
         State::Mendable(pair) => {
             keep(&[if matches!(pair, Pair::Alone(_) | Pair::SpareDamaged(_)) { &copy } else { key }])?;
@@ -67,8 +65,7 @@ fn mend(
         }
         State::Leftover if key.as_str().starts_with(KEYS_PREFIX) => spare::delete(client, key)?,
         State::Leftover | State::Lost(Loss::Harmless) => {
-            keep(&[key, &copy])?;
-            match spare::delete(client, key) {
+            match keep(&[&copy, key])?.delete(client) {
                 // A restorer's policy may not allow it; `prune` deletes old records in time.
                 Err(StoreError::Denied { .. }) => drop(report.leftovers_deleted.pop()),
                 deleted => deleted?,
@@ -79,8 +76,8 @@ fn mend(
             init::rebuild_config(repository)?;
         }
         State::Lost(Loss::Decision) => {
-            keep(&[key, &copy])?;
-            report.snapshots_returned += drop_decision(repository, key, now)?;
+            let kept = keep(&[&copy, key])?;
+            report.snapshots_returned += drop_decision(repository, kept, now)?;
         }
         State::Sound | State::SlotGone(_) | State::Lost(_) | State::Unread(_) => {}
     }
@@ -89,14 +86,14 @@ fn mend(
 
 /// Deletes an unreadable decision. Because it may have undone a `forget`, all forgotten snapshots that still
 /// exist are made visible again. Returns their number.
-fn drop_decision(repository: &Repository, key: &Key, now: Timestamp) -> Result<u64, CollectError> {
+fn drop_decision(repository: &Repository, kept: KeptAside, now: Timestamp) -> Result<u64, CollectError> {
     let (client, keyring) = (repository.client(), repository.keyring());
     let decisions = Decisions::read(client, keyring)?;
     let forgotten = decisions.forgotten();
     if !forgotten.is_empty() {
         decide(client, keyring, decisions.undo(DecisionKind::Forget, &forgotten), now)?;
     }
-    spare::delete(client, key)?;
+    kept.delete(client)?;
     Ok(forgotten.len() as u64)
 }
 

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 use std::ops::Range;
+use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use bytes::Bytes;
 
+use crate::base::time::Timestamp;
 use crate::store::error::StoreError;
 use crate::store::key::{Key, check_prefix};
 use crate::store::{BlockingStore, ObjectMeta};
@@ -14,7 +16,12 @@ use crate::store::{BlockingStore, ObjectMeta};
 #[derive(Clone, Default)]
 pub struct MemoryStore {
     objects: Arc<Mutex<BTreeMap<Key, Bytes>>>,
+    /// When each object was written, if the store tells.
+    times: Option<Arc<Mutex<BTreeMap<Key, Timestamp>>>>,
 }
+
+/// The clock of all stores that tell times, in seconds. It moves on with each write.
+static NOW: AtomicI64 = AtomicI64::new(1_700_000_000);
 
 const LOCATION: &str = "memory";
 
@@ -24,8 +31,25 @@ impl MemoryStore {
         Self::default()
     }
 
+    /// An empty store that tells when each object was written.
+    pub fn timed() -> Self {
+        Self { times: Some(Arc::default()), ..Self::default() }
+    }
+
+    fn touch(&self, key: &Key) {
+        if let Some(times) = &self.times {
+            let now = Timestamp { seconds: NOW.fetch_add(1, Ordering::Relaxed), nanos: 0 };
+            times.lock().unwrap_or_else(PoisonError::into_inner).insert(key.clone(), now);
+        }
+    }
+
+    fn modified(&self, key: &Key) -> Option<Timestamp> {
+        self.times.as_ref()?.lock().unwrap_or_else(PoisonError::into_inner).get(key).copied()
+    }
+
     /// Puts `body` at `key` whatever stands there: how tests do damage.
     pub fn overwrite(&self, key: &Key, body: impl Into<Bytes>) {
+        self.touch(key);
         self.objects().insert(key.clone(), body.into());
     }
 
@@ -68,6 +92,7 @@ impl BlockingStore for MemoryStore {
         if objects.contains_key(key) {
             return Err(StoreError::AlreadyExists { location: LOCATION.into(), key: key.to_string() });
         }
+        self.touch(key);
         objects.insert(key.clone(), body.clone());
         Ok(())
     }
@@ -108,7 +133,7 @@ impl BlockingStore for MemoryStore {
 
     fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
         let size = self.body(key)?.len() as u64;
-        Ok(ObjectMeta { key: key.clone(), size, modified: None })
+        Ok(ObjectMeta { key: key.clone(), size, modified: self.modified(key) })
     }
 
     fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
@@ -118,7 +143,7 @@ impl BlockingStore for MemoryStore {
         let meta = |(key, body): (&Key, &Bytes)| ObjectMeta {
             key: key.clone(),
             size: body.len() as u64,
-            modified: None,
+            modified: self.modified(key),
         };
         Ok(under.map(meta).collect())
     }

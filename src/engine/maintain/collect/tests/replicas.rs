@@ -7,9 +7,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 
+use crate::base::error_kind::ErrorKind;
 use crate::base::time::Clock as _;
 use crate::maintain::collect::error::CollectError;
-use crate::maintain::collect::lost;
+use crate::maintain::collect::replicas::explain;
 use crate::maintain::collect::tests::stage::{Staged, failure};
 use crate::maintain::collect::tests::world::World;
 use crate::repo::forget::{self, DecisionKind, Decisions};
@@ -224,11 +225,21 @@ fn a_chunk_that_a_slow_replica_did_not_list_is_not_called_damage() {
     let chunk = world.known().snapshots[&id].1[0];
     let explained = |repository: Repository| {
         let source = Box::new(ReadError::Missing { id: chunk });
-        lost::explain(&repository, CollectError::Damaged { id, path: "/001".into(), source })
+        explain(&repository, CollectError::Damaged { id, path: "/001".into(), source })
     };
     assert!(matches!(explained(world.plain()), CollectError::Late));
     for (store, key) in world.keys("packs/", 1).iter().flat_map(|key| [(1, key), (2, key)]) {
         world.stores[store].delete_now(key).unwrap();
     }
     assert!(matches!(explained(world.plain()), CollectError::Thin { .. }));
+}
+
+#[test]
+fn nothing_is_collected_while_a_required_replica_is_away() {
+    let world = World { demands_all: true, ..World::on(3) };
+    let [old, _] = [1, 2].map(|content| world.back_up(&world.plain(), &[content]).unwrap());
+    world.forget(&world.plain(), old.id).unwrap();
+    let refused = world.collect(&without(&world, 2), Duration::ZERO);
+    assert!(refused.as_ref().is_err_and(|error| error.kind() == ErrorKind::NotNow), "{refused:?}");
+    assert_eq!(world.collect(&world.plain(), Duration::ZERO).unwrap().packs_deleted, 2);
 }

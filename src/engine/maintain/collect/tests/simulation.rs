@@ -1,5 +1,6 @@
 //! Backups, collectors and people side by side, each operation in a random order, with crashes. They share
 //! one store, or three replicas that miss writes. In every third run, the collectors also repack.
+//! On one store, records of snapshots are also lost or damaged in every second run, and put back later.
 //!
 //! `LIFEBOAT_TEST_COLLECT_RUNS=100000` makes so many runs, `LIFEBOAT_TEST_COLLECT_SEED=N` begins at another
 //! seed. After every operation the chunks of all acknowledged snapshots must be there, and no reader may be
@@ -12,16 +13,21 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
+use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::base::time::Clock as _;
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::Ending;
 use crate::maintain::collect::tests::replicas::{StagedReplicas, client_of, client_with_rights};
 use crate::maintain::collect::tests::stage::{Broken, Dice, Stage, Staged};
 use crate::maintain::collect::tests::world::{LEAVER, World};
+use crate::repo::census::loss::{Loss, Trace};
+use crate::repo::census::take;
+use crate::repo::damage::{self, KnownDamage};
 use crate::repo::forget::{self, DecisionKind, Decisions};
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::revoke::{RevokeError, revoke};
 use crate::repo::session::Session;
+use crate::repo::snapshot::object_key;
 use crate::repo::visible::{Return, Visibility};
 use crate::repo::{epoch_store, visible};
 use crate::store::client::Client;
@@ -48,13 +54,19 @@ enum Without {
     Patience,
     /// A key is revoked by a single record, while its backups are still acknowledged.
     Closing,
+    /// Records are lost even if nothing in the store refers to them yet.
+    Trace,
 }
 
+/// What a damaged record holds.
+const ROT: &str = "rot";
 const BACKUPS: usize = 3;
 /// The backups whose key is removed at some time.
 const LEAVING: usize = 0;
 const COLLECTORS: usize = 2;
-const PROCESSES: usize = BACKUPS + COLLECTORS + 1;
+/// The process that loses and damages records.
+const HARMER: usize = BACKUPS + COLLECTORS + 1;
+const PROCESSES: usize = HARMER + 1;
 
 struct Run<'a> {
     world: World,
@@ -165,10 +177,51 @@ impl Run<'_> {
                 Ok(Return::Undecided) => self.without == Without::Patience,
                 _ => false,
             };
-            if is_back {
+            // A record that was unreadable while it was forgotten has been given up.
+            if is_back && !self.world.known().harmed.contains(&chosen.id) {
                 self.world.known().unwanted.remove(&chosen.id);
             }
         }
+    }
+
+    /// Loses or damages one record after the other, and puts each back some operations later.
+    fn harm(&self, dice: &mut Dice) {
+        let pause = |operations| {
+            let repository = self.process(HARMER, 30, Broken::Nothing);
+            (0..operations).for_each(|_| drop(repository.client().list("probe/")));
+        };
+        for _ in 0..3 {
+            pause(1 + dice.roll(20));
+            let (is_lost, victims) = (dice.roll(3) > 0, self.victims());
+            let Some(&id) = victims.get(dice.roll(victims.len().max(1) as u64) as usize) else { continue };
+            let (store, key) = (&self.world.store, object_key("host", &id).unwrap());
+            let body = store.get_now(&key, u64::MAX).unwrap();
+            self.world.known().harmed.insert(id);
+            self.world.known().away.insert(id);
+            if is_lost {
+                store.delete_now(&key).unwrap()
+            } else {
+                store.overwrite(&key, ROT)
+            }
+            pause(1 + dice.roll(40));
+            store.overwrite(&key, body);
+            self.world.known().away.remove(&id);
+        }
+    }
+
+    /// The wanted snapshots whose loss leaves a trace in the store, by their epochs. The leaver's are left
+    /// alone: one that is away while its key is removed waits for a person.
+    fn victims(&self) -> Vec<SnapshotId> {
+        let (ledger, known) = (self.visibility().ledger, self.world.known());
+        let is_wanted = |id: &SnapshotId| !known.unwanted.contains(id) && !known.by_leaver.contains(id);
+        let wanted = || known.links.iter().filter(|(id, _)| is_wanted(id));
+        let is_traced = |id: &SnapshotId| {
+            let is_followed = wanted().any(|(_, (_, previous))| *previous == Some(known.links[id].0));
+            ledger.contains(id) || is_followed || self.without == Without::Trace
+        };
+        let mut victims: Vec<SnapshotId> = wanted().map(|(id, _)| *id).filter(is_traced).collect();
+        victims.sort_by_key(|id| known.snapshots[id].0);
+        victims
     }
 
     fn revoke(&self, repository: &Repository) -> Result<(), RevokeError> {
@@ -233,14 +286,39 @@ impl Run<'_> {
             assert!(is_whole || !is_shown || !is_stored, "readers are shown {id}, which lacks chunks");
             if known.acknowledged.contains(id) && !known.unwanted.contains(id) {
                 assert!(is_whole, "{id} was acknowledged and lacks chunks");
-                assert!(is_stored && is_shown, "{id} was acknowledged and is not shown");
+                assert!(
+                    (is_stored || known.away.contains(id)) && is_shown,
+                    "{id} was acknowledged and is not shown"
+                );
             }
         }
+    }
+
+    /// A writer cannot read the record that it follows, and if that was damaged at the time, a gap stays. No
+    /// other loss may be left when all records are back.
+    fn accept_links_to_damage(&self, repository: &Repository) {
+        let (census, mut known) = (take::now(repository).unwrap(), KnownDamage::default());
+        let rot = Some(ObjectHash(*blake3::hash(ROT.as_bytes()).as_bytes()));
+        for Loss { trace, .. } in census.losses() {
+            let follows_rot = |id: &SnapshotId| {
+                census
+                    .stored()
+                    .flat_map(|(entry, _)| &entry.snapshot)
+                    .any(|one| one.id == *id && one.previous == rot)
+            };
+            let is_excused = matches!(trace, Trace::Gap { next, .. } if follows_rot(next));
+            assert!(is_excused, "false alarm: {trace:?} in {census:?}");
+            known.accepted.insert(format!("{} {}", trace.code(), trace.object()), trace.parts());
+        }
+        damage::save(repository, &KnownDamage::default(), &known, "host", self.world.clock.now()).unwrap();
     }
 
     /// With nobody else around, a few collections leave nothing that is not needed.
     fn clean(&self) {
         let repository = self.world.plain();
+        self.accept_links_to_damage(&repository);
+        // Without any snapshot, a collection does not take the packs for garbage.
+        self.world.back_up(&repository, &[9]).unwrap();
         for _ in 0..3 {
             let report = self.world.collect(&repository, Duration::ZERO).unwrap();
             assert_eq!(report.ending, Ending::Done);
@@ -279,6 +357,7 @@ fn play(seed: u64, replicas: usize, without: Without, repacked: &AtomicU64) -> u
         repacked,
         seen: Mutex::default(),
     };
+    let harms = without == Without::Trace || without == Without::Nothing && replicas == 1 && seed % 2 == 1;
     let mishaps = [0, 5, 30][dice.roll(3) as usize];
     let operations = thread::scope(|scope| {
         for process in 0..PROCESSES {
@@ -288,6 +367,8 @@ fn play(seed: u64, replicas: usize, without: Without, repacked: &AtomicU64) -> u
                 let work = || match process {
                     0..BACKUPS => run.back_up(process, &mut own),
                     process if process < BACKUPS + COLLECTORS => run.collect(process, &mut own),
+                    HARMER if harms => run.harm(&mut own),
+                    HARMER => {}
                     process => run.decide(process, &mut own),
                 };
                 let result = catch_unwind(AssertUnwindSafe(work));
@@ -376,6 +457,7 @@ fn every_rule_that_is_left_out_is_missed() {
         Without::Numbers,
         Without::Patience,
         Without::Closing,
+        Without::Trace,
     ];
     for without in rules {
         let found = first_failure(0..3000, 1, without);

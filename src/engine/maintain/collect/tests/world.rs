@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::sync::{LazyLock, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use crate::base::ids::{ChunkId, ChunkKind, PackName, SnapshotId};
+use crate::base::ids::{ChunkId, ChunkKind, ObjectHash, PackName, SnapshotId};
 use crate::base::monitor::{Interrupt, Listener, Silent};
 use crate::base::role::Role;
 use crate::base::time::{Clock, Timestamp};
@@ -19,15 +19,16 @@ use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::CollectReport;
 use crate::maintain::collect::tests::replicas::client_of;
-use crate::maintain::collect::{CollectOptions, Context, collect};
+use crate::maintain::collect::{CollectOptions, Context, collect, take_steps};
 use crate::pack::reader::{PackReader, chunk_id, pack_key, pack_name};
 use crate::pack::writer::PackWriter;
+use crate::repo::chain::{Chain, ChainError};
 use crate::repo::config::{ChunkerSpec, Config};
 use crate::repo::forget::{self, Decisions};
 use crate::repo::keyring::Keyring;
 use crate::repo::open::{LocalPaths, OpenError, Repository};
 use crate::repo::read::IndexedRepository;
-use crate::repo::session::{Session, SessionError};
+use crate::repo::session::{Session, SessionError, parse_session_key, until_valid};
 use crate::repo::slots::NewSlot;
 use crate::repo::snapshot::{RootChunks, SCHEMA, Snapshot, Statistics};
 use crate::repo::tree::{ChunkList, Entry, EntryKind, encode_entry};
@@ -78,6 +79,13 @@ pub struct Known {
     pub unwanted: HashSet<SnapshotId>,
     /// Snapshots of the host that leaves.
     pub by_leaver: HashSet<SnapshotId>,
+    /// Of every acknowledged snapshot: the hash of its record, and of the one that it follows.
+    pub links: HashMap<SnapshotId, (ObjectHash, Option<ObjectHash>)>,
+    /// The last snapshot of each state directory.
+    pub parents: HashMap<PathBuf, SnapshotId>,
+    /// Snapshots whose records are lost or damaged at the moment, and those whose records ever were.
+    pub away: HashSet<SnapshotId>,
+    pub harmed: HashSet<SnapshotId>,
 }
 
 pub struct World {
@@ -93,6 +101,8 @@ pub struct World {
     pub repack: Option<RepackLimits>,
     pub max_time: Option<Duration>,
     pub takes_over: bool,
+    /// If not set, a collection makes do with a quorum of replicas, which the protocol has to survive.
+    pub demands_all: bool,
     pub machine: &'static str,
     pub local: tempfile::TempDir,
 }
@@ -103,7 +113,7 @@ impl World {
     }
 
     pub fn on(replicas: usize) -> Self {
-        let stores: Vec<MemoryStore> = (0..replicas).map(|_| MemoryStore::new()).collect();
+        let stores: Vec<MemoryStore> = (0..replicas).map(|_| MemoryStore::timed()).collect();
         let client = client_of(&stores, None);
         KEYS.0.create(&client, KEYS.1.root("tests").unwrap()).unwrap();
         // Nothing here has to outlive the test, so it need not wait for a disk.
@@ -121,6 +131,7 @@ impl World {
             repack: None,
             max_time: None,
             takes_over: false,
+            demands_all: replicas == 1,
             machine: "here",
             local,
         }
@@ -179,8 +190,20 @@ impl World {
 
     /// Backs up files with these contents, as a backup does.
     pub fn back_up(&self, repository: &Repository, contents: &[u64]) -> Result<Snapshot, OpenError> {
-        let begun = repository.clone().begin_session("host", self.clock.now())?;
-        self.finish(begun.0, &begun.1, contents).map_err(OpenError::from)
+        self.back_up_as("host", repository, contents)
+    }
+
+    pub fn back_up_as(
+        &self,
+        host: &str,
+        repository: &Repository,
+        contents: &[u64],
+    ) -> Result<Snapshot, OpenError> {
+        let attempt = |_| -> Result<Snapshot, OpenError> {
+            let (session, indexed, _) = repository.clone().begin_session(host, self.clock.now())?;
+            Ok(self.finish(session, &indexed, contents)?)
+        };
+        until_valid(attempt, |error| matches!(error, OpenError::Session(SessionError::Overtaken)))
     }
 
     /// Backs up from where the session has begun and the index is at hand.
@@ -214,10 +237,17 @@ impl World {
         let root = ChunkList { ids: put(ChunkKind::Meta, vec![tree])?, indirect: false };
         let segments = session.segments();
         let time = self.clock.now();
-        let snapshot = Snapshot {
+        let (host, state) =
+            (parse_session_key(session.key().as_str()).unwrap().0, indexed.repository().state_dir());
+        let chain = match Chain::hold(indexed.repository(), host, &session.standing().epoch) {
+            Err(ChainError::Store(error)) => return Err(SessionError::Store(error)),
+            chain => chain.unwrap(),
+        };
+        let parent = self.known().parents.get(&state).copied();
+        let mut snapshot = Snapshot {
             schema: SCHEMA.into(),
             id: session.id(),
-            host: "host".into(),
+            host: host.into(),
             sequence: 1,
             previous: None,
             time,
@@ -228,7 +258,7 @@ impl World {
             tags: vec![],
             user: None,
             root: RootChunks::spell(&root),
-            parent: None,
+            parent,
             segments: segments.names.len() as u32,
             last_segment: segments.last,
             epoch: session.epoch(),
@@ -244,13 +274,19 @@ impl World {
             machine: None,
             twin: None,
         };
+        chain.link(&mut snapshot);
         self.known().snapshots.insert(snapshot.id, (snapshot.epoch, needed));
         if keyring.signing_key().public() == LEAVER.signing_key().public() {
             self.known().by_leaver.insert(snapshot.id);
         }
         match session.commit(keyring, &snapshot) {
             Err(SessionError::Overtaken) if self.ignores_the_floor => {}
-            result => drop(result?),
+            result => {
+                let hash = result?;
+                chain.extend(snapshot.id, hash, snapshot.epoch, time).unwrap();
+                self.known().links.insert(snapshot.id, (hash, snapshot.previous));
+                self.known().parents.insert(state, snapshot.id);
+            }
         }
         self.known().acknowledged.insert(snapshot.id);
         Ok(snapshot)
@@ -298,8 +334,9 @@ impl World {
             repack: self.repack,
             takes_over: self.takes_over,
             spares_replaced: false,
+            deletes_revoked: true,
         };
-        collect(context, options)
+        if self.demands_all { collect(context, options) } else { take_steps(context, options) }
     }
 
     pub fn forget(&self, repository: &Repository, id: SnapshotId) -> Result<(), forget::DecisionError> {

@@ -1,0 +1,32 @@
+//! Starts a backup over when a garbage collection has overtaken it.
+
+use crate::backup::Context;
+use crate::backup::error::BackupError;
+use crate::backup::options::BackupOptions;
+use crate::backup::report::BackupReport;
+use crate::base::monitor::Event;
+use crate::repo::session;
+
+/// Repeats `attempt`, which prepares the sources and calls `run::backup`, until its snapshot is valid. A
+/// stream that cannot be read again is not repeated. An error of the preparation, the outer one, ends the
+/// attempts.
+pub fn until_valid<E: From<BackupError>>(
+    options: &BackupOptions,
+    context: &Context<'_>,
+    mut attempt: impl FnMut() -> Result<Result<BackupReport, BackupError>, E>,
+) -> Result<BackupReport, E> {
+    let attempt = |is_restart| {
+        if is_restart {
+            context
+                .monitor
+                .event(Event::Warning("`lifeboat prune` has invalidated this backup; it starts over"));
+        }
+        match attempt() {
+            Ok(backed_up) => backed_up.map(Ok),
+            Err(unprepared) => Ok(Err(unprepared)),
+        }
+    };
+    session::until_valid(attempt, |error: &BackupError| {
+        error.is_overtaken() && options.source.can_be_repeated()
+    })?
+}

@@ -1,0 +1,79 @@
+//! The preconditions of each step of a collection, and the snapshots that the step goes by.
+
+use std::collections::HashSet;
+
+use crate::base::ids::SnapshotId;
+use crate::maintain::collect::CollectOptions;
+use crate::maintain::collect::error::CollectError;
+use crate::repo::census::clearance::{Clearance, Refusal, Revoked};
+use crate::repo::census::{Census, Standing, take};
+use crate::repo::open::Repository;
+use crate::repo::snapshot::{Listed, Snapshot};
+
+/// The snapshots at one moment, all accounted for.
+pub(super) struct Live {
+    pub census: Census,
+    pub clearance: Clearance,
+    /// The visible ones, sorted by id.
+    pub snapshots: Vec<Snapshot>,
+}
+
+impl Live {
+    /// Takes a census, reusing the records of an `earlier` listing. Fails unless it clears deletions.
+    pub fn take(
+        repository: &Repository,
+        options: &CollectOptions,
+        earlier: Vec<Listed>,
+    ) -> Result<Self, CollectError> {
+        let census = take::again(repository, earlier)?;
+        let count = census.snapshots(Standing::Revoked).count();
+        let revoked = if options.deletes_revoked { Revoked::Delete } else { Revoked::Keep };
+        let clearance = match census.clearance(revoked) {
+            Ok(_) if count > 0 && revoked == Revoked::Keep => return Err(CollectError::Revoked { count }),
+            Ok(clearance) => clearance,
+            Err(refusal) => return Err(refused(refusal, census)),
+        };
+        let mut snapshots: Vec<Snapshot> = census.snapshots(Standing::There).cloned().collect();
+        snapshots.sort_unstable_by_key(|snapshot| snapshot.id);
+        Ok(Self { census, clearance, snapshots })
+    }
+
+    /// True if a visible snapshot lacks data that a forgotten version of it refers to.
+    pub fn has_replaced(&self, repository: &Repository) -> bool {
+        let forgotten = || self.census.snapshots(Standing::Forgotten);
+        let mut incomplete = self.snapshots.iter().filter(|one| one.is_incomplete_version());
+        incomplete.any(|new| forgotten().any(|old| new.has_lost_more_than(old, repository.id())))
+    }
+
+    /// The number of stored snapshots that are not visible.
+    pub fn hidden(&self) -> usize {
+        self.census.stored().count() - self.snapshots.len()
+    }
+
+    pub fn ids(&self) -> Vec<SnapshotId> {
+        self.snapshots.iter().map(|snapshot| snapshot.id).collect()
+    }
+
+    pub fn stored_ids(&self) -> HashSet<SnapshotId> {
+        self.census.stored().map(|(entry, _)| entry.id).collect()
+    }
+
+    /// The signing keys that were removed.
+    pub fn revoked(&self) -> HashSet<[u8; 32]> {
+        self.census.visibility().epoch.revoked.iter().map(|key| key.0).collect()
+    }
+}
+
+fn refused(refusal: Refusal, census: Census) -> CollectError {
+    match refusal {
+        Refusal::Decision { key, what } => CollectError::Decision { key, what },
+        Refusal::Lost { count } => CollectError::Lost { count },
+        Refusal::Unreadable { id } => {
+            let mut entries = census.into_listed().into_iter().filter(|entry| entry.id == id);
+            match entries.find_map(|entry| entry.snapshot.err()) {
+                Some(source) => CollectError::Snapshot { id, source: Box::new(source) },
+                None => CollectError::Lost { count: 1 },
+            }
+        }
+    }
+}

@@ -1,0 +1,43 @@
+//! What a collection needs of replicas, and which of its errors they explain.
+
+use crate::maintain::collect::error::CollectError;
+use crate::pack::reader::pack_key;
+use crate::repo::epoch;
+use crate::repo::open::Repository;
+use crate::repo::read::ReadError;
+use crate::repo::survey::Survey;
+use crate::store::client::Client;
+
+/// Makes every later listing wait for all required replicas, and fails if one is away: a quorum sees every
+/// snapshot only while no replica has been replaced.
+pub fn demand_all(client: &Client) -> Result<(), CollectError> {
+    let Some(replicas) = client.store().replicas() else { return Ok(()) };
+    replicas.set().demand_all();
+    match (client.list(epoch::PREFIX), client.away()) {
+        (Err(_), away) if !away.is_empty() => Err(CollectError::Away { away: away.join(", ") }),
+        (listed, _) => Ok(listed.map(drop)?),
+    }
+}
+
+/// Replaces an `error` about missing data with a more precise one if the replicas are the cause.
+pub fn explain(repository: &Repository, error: CollectError) -> CollectError {
+    let thin = if repository.client().away().is_empty() { thin(repository, &error) } else { None };
+    // The search may have been the first to notice that a replica is away.
+    match repository.client().away().join(", ") {
+        away if away.is_empty() => thin.unwrap_or(error),
+        away => CollectError::Away { away },
+    }
+}
+
+/// The error for a chunk that `error` reports as lost, if it exists.
+fn thin(repository: &Repository, error: &CollectError) -> Option<CollectError> {
+    repository.client().store().replicas()?;
+    let CollectError::Damaged { source, .. } = error else { return None };
+    let ReadError::Missing { id } = &**source else { return None };
+    let Survey { indexed, stored } = repository.clone().survey_all().ok()?;
+    let places = indexed.index().places(id).ok()?;
+    let place = places.iter().find(|place| stored.get(&place.pack) == Some(&place.pack_len))?;
+    let key = pack_key(&place.pack);
+    let is_back = repository.client().list_stored("packs/").ok()?.iter().any(|meta| meta.key.as_str() == key);
+    Some(if is_back { CollectError::Late } else { CollectError::Thin { key } })
+}

@@ -1,0 +1,202 @@
+//! The permission to delete from a repository. Only this file can make one.
+//!
+//! The record of a lost or unreadable snapshot may come back from another copy, and until then nobody knows
+//! which data it needs. So while there is one that nobody has given up, the census clears nothing.
+
+use std::collections::{BTreeSet, HashSet};
+
+use crate::base::ids::{ObjectHash, SnapshotId};
+use crate::repo::census::{Census, Standing};
+use crate::repo::heads::Heads;
+use crate::repo::layout::CONFIG_KEY;
+use crate::repo::open::Repository;
+use crate::repo::snapshot::{Listed, parse_key, snapshot_key};
+use crate::repo::{aside, spare};
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+
+/// Why nothing may be deleted.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Refusal {
+    /// A decision cannot be read; it may bring a forgotten snapshot back.
+    Decision {
+        key: String,
+        what: String,
+    },
+    /// This many losses are not accepted.
+    Lost {
+        count: usize,
+    },
+    Unreadable {
+        id: SnapshotId,
+    },
+}
+
+/// What becomes of snapshots whose standing is [`Standing::Revoked`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Revoked {
+    Keep,
+    Delete,
+}
+
+/// Proof that a census found every snapshot accounted for.
+#[derive(Clone, Debug)]
+pub struct Clearance {
+    /// The keys of the snapshots that may be deleted.
+    records: BTreeSet<String>,
+}
+
+impl Census {
+    pub fn clearance(&self, revoked: Revoked) -> Result<Clearance, Refusal> {
+        if let Some((key, what)) = self.visibility().decisions.damaged.first() {
+            return Err(Refusal::Decision { key: key.to_string(), what: what.clone() });
+        }
+        let count = self.open_losses().count();
+        if count > 0 {
+            return Err(Refusal::Lost { count });
+        }
+        if let Some((entry, _)) = self.stored().find(|(_, standing)| *standing == Standing::Unreadable) {
+            return Err(Refusal::Unreadable { id: entry.id });
+        }
+        let records = &self.evidence.records;
+        let link = |entry: &Listed| {
+            entry
+                .snapshot
+                .as_ref()
+                .ok()
+                .filter(|one| !records.has_seen(&entry.host, one, &entry.hash))?
+                .previous
+        };
+        let followed: HashSet<ObjectHash> = self.evidence.listed.iter().filter_map(link).collect();
+        // A record goes only if the gap that it leaves cannot be taken for a loss. Any other waits for the
+        // next collection, which names it.
+        let may_go = |(entry, standing): &(&Listed, Standing)| match (standing, &entry.snapshot) {
+            (Standing::Void, Ok(one)) => {
+                records.has_deleted(&entry.hash)
+                    || !followed.contains(&entry.hash)
+                        && records.has_given_up(&entry.host, &one.id, one.sequence, one.epoch, &entry.hash)
+            }
+            (Standing::Revoked, _) => revoked == Revoked::Delete && records.has_deleted(&entry.hash),
+            (Standing::Forgotten, Err(_)) => {
+                !records.visibility.ledger.contains(&entry.id)
+                    && records.heads.as_ref().is_none_or(|heads| heads.saw_unreadable(&entry.id))
+            }
+            _ => false,
+        };
+        let records = self.stored().filter(may_go).map(|(entry, _)| snapshot_key(&entry.host, &entry.id));
+        Ok(Clearance { records: records.collect() })
+    }
+
+    /// The ledger and the heads for the record that dooms packs. Every snapshot from before the floor that is
+    /// not in this ledger becomes void, hence the clearance.
+    pub fn next_lists(&self, _: &Clearance) -> (HashSet<SnapshotId>, Heads) {
+        let epoch = &self.visibility().epoch;
+        let mut heads = self.evidence.records.heads.clone().unwrap_or_else(|| Heads::begin(epoch));
+        heads.advance(epoch.floor);
+        let mut ledger = HashSet::new();
+        for (entry, standing) in self.stored() {
+            let counts = matches!(standing, Standing::There | Standing::Forgotten);
+            match &entry.snapshot {
+                Ok(snapshot) if counts => heads.see(&entry.host, snapshot.sequence),
+                Ok(_) => {}
+                Err(_) => heads.see_unreadable(&entry.id),
+            }
+            // Later snapshots are valid without the ledger. It names them so that their loss is noticed.
+            let is_later = entry.snapshot.as_ref().is_ok_and(|one| one.epoch >= epoch.floor);
+            if standing == Standing::There || counts && is_later {
+                ledger.insert(entry.id);
+            } else {
+                heads.see_deleted(&entry.hash);
+            }
+        }
+        (ledger, heads)
+    }
+}
+
+impl Clearance {
+    /// The keys of the snapshots that may be deleted.
+    pub fn records(&self) -> impl Iterator<Item = &str> {
+        self.records.iter().map(String::as_str)
+    }
+
+    /// False for the record of a snapshot that has to stay.
+    pub fn allows(&self, key: &str) -> bool {
+        parse_key(key).is_none() || self.records.contains(key)
+    }
+
+    /// Deletes those of `keys` that it [allows](Self::allows), in any order.
+    pub fn delete(&self, client: &Client, keys: &[Key]) -> Result<(), StoreError> {
+        let allowed: Vec<Key> = keys.iter().filter(|key| self.allows(key.as_str())).cloned().collect();
+        match &allowed[..] {
+            [only] => client.delete(only),
+            keys => client.delete_all(keys),
+        }
+    }
+
+    /// Deletes a small record after its spare copy.
+    pub fn delete_with_spare(&self, client: &Client, key: &Key) -> Result<(), StoreError> {
+        if self.allows(key.as_str()) { spare::delete(client, key) } else { Ok(()) }
+    }
+}
+
+/// True if `key` is a snapshot or a pack, which nothing else in a repository can stand in for.
+fn is_data(key: &str) -> bool {
+    parse_key(key).is_some() || key.starts_with("packs/")
+}
+
+/// The permission to remove one damaged or needless object, even while a snapshot is lost: what can be read
+/// of it is kept aside. It never extends to a snapshot or a pack.
+#[derive(Debug)]
+pub struct KeptAside(Vec<Key>);
+
+impl KeptAside {
+    /// Keeps `keys` aside, and adds where to `places`. They are deleted in this order.
+    pub fn keep(
+        repository: &Repository,
+        keys: &[&Key],
+        places: &mut Vec<String>,
+    ) -> Result<Self, StoreError> {
+        let keys: Vec<Key> = keys.iter().copied().filter(|key| !is_data(key.as_str())).cloned().collect();
+        for key in &keys {
+            places.extend(aside::keep(repository, key)?);
+        }
+        Ok(Self(keys))
+    }
+
+    pub fn delete(self, client: &Client) -> Result<(), StoreError> {
+        self.0.iter().try_for_each(|key| client.delete(key))
+    }
+}
+
+/// The permission to empty one replica: each of its objects is on another, or is cleared garbage.
+#[derive(Debug)]
+pub struct Redundant {
+    keys: Vec<Key>,
+}
+
+impl Redundant {
+    /// Judges the objects `held` by a replica. Fails with those that would be lost with it. What is called
+    /// `garbage` counts as such only with a clearance, unless it is neither a snapshot nor a pack.
+    pub fn of(
+        held: Vec<Key>,
+        is_elsewhere: impl Fn(&Key) -> bool,
+        garbage: &BTreeSet<String>,
+        clearance: Option<&Clearance>,
+    ) -> Result<Self, Vec<String>> {
+        let is_garbage = |key: &str| {
+            garbage.contains(key) && clearance.map_or(!is_data(key), |cleared| cleared.allows(key))
+        };
+        let only_here = held.iter().filter(|key| !is_elsewhere(key) && !is_garbage(key.as_str()));
+        let only_here: Vec<String> = only_here.map(Key::to_string).collect();
+        if only_here.is_empty() { Ok(Self { keys: held }) } else { Err(only_here) }
+    }
+
+    /// Deletes the objects that were judged from the `replica`, and returns their number.
+    pub fn delete(mut self, replica: &Client) -> Result<u64, StoreError> {
+        // The config is deleted last, so that the remains of an interrupted run can still be recognised.
+        self.keys.sort_by_key(|key| key.as_str() == CONFIG_KEY);
+        self.keys.iter().try_for_each(|key| replica.delete(key))?;
+        Ok(self.keys.len() as u64)
+    }
+}

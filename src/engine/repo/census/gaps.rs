@@ -1,0 +1,170 @@
+//! Finds the gaps in a host's chain that show a loss.
+//!
+//! Only snapshots that no collection has seen yet are looked at: the ledger answers for the others. A gap is
+//! no loss if a collection has deleted the missing record, or if that is stored and unreadable. Chains follow
+//! hashes, but sequence numbers tell how much is missing: a snapshot that follows its machine's own last one
+//! has the next number, and any other jumps to the store's time in milliseconds.
+
+use std::collections::{BTreeMap, HashSet};
+
+use crate::base::ids::{ObjectHash, SnapshotId};
+use crate::repo::census::loss::{self, Trace};
+use crate::repo::census::{Evidence, readable};
+use crate::repo::epoch::Epoch;
+use crate::repo::heads::Heads;
+use crate::repo::snapshot::{Listed, Snapshot};
+
+/// Sequence numbers from here on have jumped to a time.
+const JUMPED: u64 = 1_000_000_000_000;
+/// Between such numbers, a larger step is another jump and no count of snapshots.
+const STEP_MAX: u64 = 16;
+
+/// The records of one host.
+struct Host<'a> {
+    name: &'a str,
+    listed: &'a [&'a Listed],
+    evidence: &'a Evidence,
+    /// The readable snapshots that no collection has seen, with their hashes.
+    recent: Vec<(&'a Snapshot, ObjectHash)>,
+    /// True if a snapshot that the ledger names is missing.
+    lacks_expected: bool,
+}
+
+/// The gaps of the host `name`, whose records are `listed`.
+pub(super) fn find<'a>(
+    name: &'a str,
+    listed: &'a [&'a Listed],
+    evidence: &'a Evidence,
+    lacks_expected: bool,
+) -> Vec<Trace> {
+    let is_recent = |(one, hash): &(&Snapshot, ObjectHash)| !evidence.records.has_seen(name, one, hash);
+    let host =
+        Host { name, listed, evidence, recent: readable(listed).filter(is_recent).collect(), lacks_expected };
+    let stored: HashSet<ObjectHash> = listed.iter().map(|entry| entry.hash).collect();
+    let first = host.first_link();
+    // After a fork, several snapshots follow one missing record.
+    let mut gaps: BTreeMap<ObjectHash, Vec<&Snapshot>> = BTreeMap::new();
+    for &(next, _) in &host.recent {
+        if let Some(missing) = next.previous.filter(|hash| !stored.contains(hash))
+            && !host.was_collected(next, &missing, first == Some(missing))
+        {
+            gaps.entry(missing).or_default().push(next);
+        }
+    }
+    let mut unreadable: Vec<SnapshotId> =
+        listed.iter().filter(|entry| entry.snapshot.is_err()).map(|entry| entry.id).collect();
+    let mut gaps: Vec<Vec<&Snapshot>> = gaps.into_values().collect();
+    // A snapshot whose parent is unreadable has the first claim on it.
+    gaps.sort_by_key(|next| (!next[0].parent.is_some_and(|id| unreadable.contains(&id)), next[0].sequence));
+    gaps.retain(|next| !host.fill(next[0], &mut unreadable));
+    let mut lost: Vec<&Snapshot> = gaps.into_iter().flatten().collect();
+    lost.sort_by_key(|next| (next.sequence, next.id));
+    lost.into_iter().map(|next| host.trace(next)).collect()
+}
+
+impl Host<'_> {
+    fn heads(&self) -> Option<&Heads> {
+        self.evidence.records.heads.as_ref()
+    }
+
+    fn has(&self, id: &SnapshotId) -> bool {
+        self.listed.iter().any(|entry| entry.id == *id)
+    }
+
+    /// The record at which the recent snapshots begin.
+    fn first_link(&self) -> Option<ObjectHash> {
+        let recent: HashSet<ObjectHash> = self.recent.iter().map(|(_, hash)| *hash).collect();
+        let begins =
+            self.recent.iter().filter(|(one, _)| one.previous.is_none_or(|hash| !recent.contains(&hash)));
+        begins.min_by_key(|(one, _)| (one.time, one.id))?.0.previous
+    }
+
+    /// Whether a collection has seen the record `missing`, which `next` follows: then it was deleted, or the
+    /// ledger shows its loss. Unless the collection names it, that can be so only where the recent ones
+    /// begin.
+    fn was_collected(&self, next: &Snapshot, missing: &ObjectHash, is_first: bool) -> bool {
+        let epoch = &self.evidence.records.visibility.epoch;
+        if self.evidence.records.has_deleted(missing) {
+            return true;
+        }
+        if next.follows_loss || epoch.settled == 0 || !is_first {
+            return false;
+        }
+        // A backup follows a record that it has just listed, and a missing one only if it lists none.
+        let doomed_in = epoch.heads.or(epoch.ledger).map_or(epoch.number, |list| list.number);
+        let ran_beside = epoch.doomed.is_some() || next.epoch <= doomed_in;
+        let listed_none = self.recent.len() == readable(self.listed).count();
+        let Some(heads) = self.heads() else { return ran_beside || listed_none };
+        if (ran_beside || listed_none) && next.parent.is_some_and(|id| heads.saw_unreadable(&id)) {
+            return true;
+        }
+        let (highest, before) = (heads.highest(self.name), Some(next.sequence.saturating_sub(1)));
+        match heads.deletions_from() {
+            Some(from) => {
+                from > 0 && listed_none && highest >= before || self.lacks_expected && highest == before
+            }
+            // Only the numbers are left to judge by, and beside a collection a jump tells nothing.
+            None => {
+                highest == before
+                    || (ran_beside || listed_none) && highest > before
+                    || ran_beside && self.width(next).is_none()
+            }
+        }
+    }
+
+    /// How many snapshots before `next` are neither readable nor seen by a collection, if the numbers tell.
+    fn width(&self, next: &Snapshot) -> Option<u64> {
+        let seen = match self.heads() {
+            Some(heads) => heads.highest(self.name).or(heads.is_from_the_start().then_some(0))?,
+            None => (self.evidence.records.visibility.epoch.settled == 0).then_some(0)?,
+        };
+        let below = readable(self.listed).map(|(one, _)| one.sequence).filter(|one| *one < next.sequence);
+        let width = next.sequence.checked_sub(below.fold(seen, u64::max))?.checked_sub(1)?;
+        (next.sequence < JUMPED || width <= STEP_MAX).then_some(width)
+    }
+
+    /// Takes from `unreadable` the records that are missing before `next`. Returns false, and takes none, if
+    /// too few of them can be those.
+    fn fill(&self, next: &Snapshot, unreadable: &mut Vec<SnapshotId>) -> bool {
+        if unreadable.is_empty() {
+            return false;
+        }
+        let width = self.width(next);
+        let needed = usize::try_from(width.unwrap_or(1).max(1)).unwrap_or(usize::MAX);
+        let mut fitting: Vec<SnapshotId> =
+            unreadable.iter().copied().filter(|id| self.may_precede(id, next, width)).collect();
+        fitting.sort_by_key(|id| next.parent != Some(*id));
+        fitting.truncate(needed);
+        unreadable.retain(|id| fitting.len() < needed || !fitting.contains(id));
+        fitting.len() == needed
+    }
+
+    /// False if the evidence speaks against the unreadable record `id` lying in the gap before `next`.
+    fn may_precede(&self, id: &SnapshotId, next: &Snapshot, width: Option<u64>) -> bool {
+        if let Some((_, head)) = self.evidence.remembered.iter().find(|(_, head)| head.id == *id) {
+            return next.previous == Some(head.hash) || width > Some(1) && head.sequence < next.sequence;
+        }
+        if self.evidence.records.visibility.ledger.contains(id) && self.heads().is_some() {
+            // It is older than whatever no collection has seen.
+            return width.map_or(next.parent == Some(*id), |width| width == 0);
+        }
+        // The parent is the job's snapshot before. If that is gone, it is what the gap lacks.
+        next.parent.is_none_or(|parent| self.has(&parent))
+    }
+
+    fn trace(&self, next: &Snapshot) -> Trace {
+        let Epoch { settled, number, .. } = self.evidence.records.visibility.epoch;
+        // A witness from before the last collection may have been deleted by it; the ledger covers those.
+        let witnesses = loss::witnessed(&self.evidence.known, self.name, &next.id).into_iter();
+        let grown = witnesses.filter(|(epoch, id)| *epoch >= settled && !self.has(id)).map(|(_, id)| id);
+        let followed: HashSet<ObjectHash> =
+            readable(self.listed).filter_map(|(one, _)| one.previous).collect();
+        let ends = self.listed.iter().filter(|entry| !followed.contains(&entry.hash));
+        Trace::Gap {
+            host: self.name.to_owned(),
+            next: next.id,
+            grown: grown.collect(),
+            ends: ends.map(|end| (end.snapshot.as_ref().map_or(number, |one| one.epoch), end.id)).collect(),
+        }
+    }
+}

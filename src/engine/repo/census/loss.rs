@@ -1,0 +1,102 @@
+//! The traces of lost snapshots, and the form in which the repository keeps a person's acceptance of one.
+
+use std::collections::BTreeSet;
+
+use crate::base::ids::SnapshotId;
+use crate::repo::damage::KnownDamage;
+use crate::repo::snapshot::snapshot_key;
+
+/// Begins the note of an accepted gap that a snapshot was there: then come its epoch and its id.
+const WITNESS: &str = "there ";
+const GAP: &str = "chain-gap";
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Loss {
+    pub trace: Trace,
+    /// True if a person has given the snapshot up, so that its data may be deleted.
+    pub is_accepted: bool,
+}
+
+/// How a lost snapshot shows. Hosts are spelled as in keys.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Trace {
+    /// The ledger or a protection names it.
+    Expected { id: SnapshotId },
+    /// The snapshot `next` follows it.
+    Gap {
+        host: String,
+        next: SnapshotId,
+        /// Snapshots that were there when the gap was accepted, and are gone too.
+        grown: Vec<SnapshotId>,
+        /// The host's snapshots that none follows, with their epochs. Their loss would only widen the gap.
+        ends: BTreeSet<(u64, SnapshotId)>,
+    },
+    /// This machine made it. The gaps before `followers` are the same loss.
+    Head { host: String, id: SnapshotId, followers: Vec<SnapshotId> },
+}
+
+impl Loss {
+    pub(super) fn new(trace: Trace, known: &KnownDamage) -> Self {
+        // A head is acknowledged on its machine, which then does not remember it.
+        let is_accepted = !matches!(trace, Trace::Head { .. })
+            && known.has_accepted(&format!("{} {}", trace.code(), trace.object()), &trace.parts());
+        Self { trace, is_accepted }
+    }
+}
+
+impl Trace {
+    /// The code of its finding.
+    pub fn code(&self) -> &'static str {
+        match self {
+            Trace::Expected { .. } => "snapshot-missing",
+            Trace::Gap { .. } => GAP,
+            Trace::Head { .. } => "chain-head",
+        }
+    }
+
+    /// The name by which it is reported and accepted.
+    pub fn object(&self) -> String {
+        match self {
+            Trace::Expected { id } => format!("snapshot {id}"),
+            Trace::Gap { host, next: id, .. } | Trace::Head { host, id, .. } => snapshot_key(host, id),
+        }
+    }
+
+    /// What is wrong. Repositories hold these words in their acceptances, so they must not change.
+    pub fn what(&self) -> String {
+        match self {
+            Trace::Expected { .. } => {
+                "the snapshot is protected, or existed at the last prune, and lifeboat has not deleted it"
+                    .into()
+            }
+            Trace::Gap { host, .. } => {
+                format!("the preceding snapshot of host {host} is gone or was replaced")
+            }
+            Trace::Head { .. } => {
+                "this machine's latest snapshot is gone or was replaced, or was missing during a prune".into()
+            }
+        }
+    }
+
+    /// What an acceptance has to name to cover this loss.
+    pub fn parts(&self) -> BTreeSet<String> {
+        let grown = if let Trace::Gap { grown, .. } = self { grown.as_slice() } else { &[] };
+        grown.iter().map(SnapshotId::to_string).chain([self.what()]).collect()
+    }
+
+    /// What an acceptance keeps besides, so that it covers no later loss.
+    pub fn witnesses(&self) -> Vec<String> {
+        let Trace::Gap { ends, .. } = self else { return Vec::new() };
+        ends.iter().map(|(epoch, id)| format!("{WITNESS}{epoch} {id}")).collect()
+    }
+}
+
+/// The `ends` that the gap before `next` had whenever it was accepted.
+pub(super) fn witnessed(known: &KnownDamage, host: &str, next: &SnapshotId) -> Vec<(u64, SnapshotId)> {
+    let read = |part: &String| {
+        let (epoch, id) = part.strip_prefix(WITNESS)?.split_once(' ')?;
+        Some((epoch.parse().ok()?, SnapshotId::parse(id)?))
+    };
+    let parts = known.accepted.get(&format!("{GAP} {}", snapshot_key(host, next)));
+    parts.into_iter().flatten().filter_map(read).collect()
+}

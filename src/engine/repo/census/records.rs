@@ -1,0 +1,101 @@
+//! The signed records about snapshots, and what they say of one snapshot at a time.
+
+use std::collections::HashSet;
+
+use crate::base::ids::{ObjectHash, SnapshotId};
+use crate::repo::census::Standing;
+use crate::repo::epoch_store::{self, EpochError};
+use crate::repo::forget::{DecisionError, Decisions};
+use crate::repo::heads::Heads;
+use crate::repo::keyring::Keyring;
+use crate::repo::remembered::Head;
+use crate::repo::snapshot::{Listed, Snapshot};
+use crate::repo::visible::Visibility;
+use crate::store::client::Client;
+
+#[derive(Clone, Debug, Default)]
+pub struct Records {
+    pub visibility: Visibility,
+    /// `None` if no collection has written the list, or it is lost.
+    pub heads: Option<Heads>,
+}
+
+impl Records {
+    pub(super) fn read(client: &Client, keyring: &Keyring) -> Result<Self, DecisionError> {
+        let (decisions, records) =
+            client.beside(|| Decisions::read(client, keyring), || Self::read_collected(client, keyring));
+        let (decisions, mut records) = (decisions?, records?);
+        records.visibility.decisions = decisions;
+        Ok(records)
+    }
+
+    /// Reads only what collections have written, which every role can read.
+    pub(in crate::repo) fn read_collected(client: &Client, keyring: &Keyring) -> Result<Self, EpochError> {
+        epoch_store::with_lists(client, keyring, |epoch| {
+            let (ledger, heads) =
+                client.beside(|| epoch_store::read_ledger(client, epoch), || Heads::read(client, epoch));
+            let visibility = Visibility { epoch: epoch.clone(), ledger: ledger?, ..Visibility::default() };
+            Ok(Self { visibility, heads: heads? })
+        })
+    }
+
+    /// The snapshots that must be stored: those in the ledger, and protected ones.
+    pub(super) fn expected(&self) -> HashSet<SnapshotId> {
+        let Visibility { epoch, ledger, decisions } = &self.visibility;
+        // A collection can only have deleted a snapshot whose protection had ended by then.
+        let protected = decisions.protected(epoch.time).into_keys();
+        protected.filter(|id| !decisions.is_forgotten(id)).chain(ledger.iter().copied()).collect()
+    }
+
+    pub(super) fn of_stored(&self, entry: &Listed) -> Standing {
+        let visibility = &self.visibility;
+        match &entry.snapshot {
+            Ok(snapshot) if visibility.can_admit(snapshot) => Standing::Revoked,
+            Ok(snapshot) if !visibility.counts(snapshot) => Standing::Void,
+            _ if visibility.decisions.is_forgotten(&entry.id) => Standing::Forgotten,
+            Ok(_) => Standing::There,
+            Err(_) => Standing::Unreadable,
+        }
+    }
+
+    /// The standing of a head that this machine remembers: there, void or lost. A record that comes back
+    /// after a collection has missed it stays lost, because its data may be gone.
+    pub(in crate::repo) fn of_head(&self, host: &str, head: &Head, is_stored: bool) -> Standing {
+        if !self.visibility.is_void(&head.id, head.epoch) {
+            return if is_stored { Standing::There } else { Standing::Lost };
+        }
+        let is_given_up =
+            !head.is_lost && self.has_given_up(host, &head.id, head.sequence, head.epoch, &head.hash);
+        if is_given_up { Standing::Void } else { Standing::Lost }
+    }
+
+    /// Whether a void snapshot was seen by the collection that made it void, as far as the list can tell.
+    pub(super) fn has_given_up(
+        &self,
+        host: &str,
+        id: &SnapshotId,
+        sequence: u64,
+        epoch: u64,
+        hash: &ObjectHash,
+    ) -> bool {
+        self.heads.as_ref().is_none_or(|heads| {
+            // The number alone proves little: another machine with the host's name may have a higher one.
+            let would_be_named = heads.deletions_from().is_some_and(|from| from <= epoch);
+            let is_named = heads.has_deleted(hash) || heads.saw_unreadable(id);
+            heads.covers(host, id, sequence, epoch) && (is_named || !would_be_named)
+        })
+    }
+
+    pub(super) fn has_deleted(&self, hash: &ObjectHash) -> bool {
+        self.heads.as_ref().is_some_and(|heads| heads.has_deleted(hash))
+    }
+
+    /// Whether a collection has seen `snapshot`, and so has found no gap before it that was not accepted. The
+    /// ledger alone does not show that: removing a key adds to it too.
+    pub(super) fn has_seen(&self, host: &str, snapshot: &Snapshot, hash: &ObjectHash) -> bool {
+        let (settled, Snapshot { id, sequence, epoch, .. }) = (self.visibility.epoch.settled, snapshot);
+        let is_settled = *epoch < settled || settled > 0 && self.visibility.ledger.contains(id);
+        let is_covered = self.heads.as_ref().is_none_or(|heads| heads.covers(host, id, *sequence, *epoch));
+        is_settled && (is_covered || self.has_deleted(hash))
+    }
+}

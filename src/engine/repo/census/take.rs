@@ -1,0 +1,90 @@
+//! Gathers the evidence for a census, and keeps its verdicts on this machine's own snapshots.
+
+use crate::repo::census::loss::Trace;
+use crate::repo::census::records::Records;
+use crate::repo::census::{Census, Evidence, Standing};
+use crate::repo::damage::{self, KnownDamage};
+use crate::repo::open::Repository;
+use crate::repo::remembered::{self, Head};
+use crate::repo::snapshot::{self, Listed, SnapshotError, snapshot_key};
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+
+/// How often the evidence is gathered while it shows a different loss each time.
+const LOOKS_MAX: usize = 4;
+
+/// The census of the repository as it is now. Needs a maintainer's key.
+pub fn now(repository: &Repository) -> Result<Census, SnapshotError> {
+    again(repository, Vec::new())
+}
+
+/// Like [`now`], but reuses the intact records of an `earlier` listing.
+pub fn again(repository: &Repository, earlier: Vec<Listed>) -> Result<Census, SnapshotError> {
+    let state_dir = repository.history_dir();
+    let mut census = look(repository, remembered::all(&state_dir), earlier)?;
+    // Evidence is not read at one moment: beside a collection or a backup, it may show a loss that is none.
+    for _ in 1..LOOKS_MAX {
+        if census.open_losses().next().is_none() {
+            break;
+        }
+        let (number, losses) = (census.visibility().epoch.number, census.losses.clone());
+        census = look(repository, remembered::all(&state_dir), census.into_listed())?;
+        if census.visibility().epoch.number == number && census.losses == losses {
+            break;
+        }
+    }
+    for (host, head) in &census.evidence.remembered {
+        let is_it = |trace: &Trace| matches!(trace, Trace::Head { id, .. } if *id == head.id);
+        head.note(&state_dir, host, census.losses.iter().any(|loss| is_it(&loss.trace)));
+    }
+    Ok(census)
+}
+
+/// The census of a past state of the repository, which predates what this machine remembers.
+pub fn past(repository: &Repository) -> Result<Census, SnapshotError> {
+    look(repository, Vec::new(), Vec::new())
+}
+
+fn look(
+    repository: &Repository,
+    remembered: Vec<(String, Head)>,
+    earlier: Vec<Listed>,
+) -> Result<Census, SnapshotError> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let records = Records::read(client, keyring)?;
+    let listed = snapshot::list_again(client, keyring, earlier)?;
+    let census = Census::of(Evidence { remembered, records, listed, known: KnownDamage::default() });
+    // Acceptances only matter if something is lost.
+    if census.losses.is_empty() {
+        return Ok(census);
+    }
+    Ok(Census::of(Evidence { known: damage::load(repository), ..census.evidence }))
+}
+
+/// The keys of the lost snapshots that this machine made: the part of the census that any key can take, at
+/// one request for each host. A head that the store cannot be asked about does not count as missing.
+pub fn lost_heads(repository: &Repository) -> Vec<String> {
+    let (client, state_dir) = (repository.client(), repository.history_dir());
+    let is_stored = |host: &str, head: &Head| {
+        let found = Key::new(snapshot_key(host, &head.id)).and_then(|key| client.stat(&key));
+        !matches!(found, Err(StoreError::NotFound { .. }))
+    };
+    let mut suspects = remembered::all(&state_dir);
+    suspects.retain(|(host, head)| head.is_lost || !is_stored(host, head));
+    if suspects.is_empty() {
+        return Vec::new();
+    }
+    match Records::read_collected(client, repository.keyring()) {
+        Ok(records) => suspects.retain(|(host, head)| {
+            let is_back = head.is_lost && is_stored(host, head);
+            let is_lost = records.of_head(host, head, is_back) == Standing::Lost;
+            head.note(&state_dir, host, is_lost);
+            is_lost
+        }),
+        // A damaged epoch record is reported separately, and hides what was deleted on purpose.
+        Err(error) => suspects.retain(|(_, head)| head.is_lost || !error.is_loss()),
+    }
+    let mut keys: Vec<String> = suspects.iter().map(|(host, head)| snapshot_key(host, &head.id)).collect();
+    keys.sort();
+    keys
+}
