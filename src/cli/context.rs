@@ -44,6 +44,8 @@ pub struct Context {
     pub listener: Listener,
     /// True if the repository lacks snapshots that this machine made, and nobody has acknowledged it.
     pub has_lost_snapshots: Cell<bool>,
+    /// True if the command was told to trust the snapshots of removed keys.
+    pub trusts_removed_keys: Cell<bool>,
     settings: OnceCell<Settings>,
     interrupt: Interrupt,
     watches_signals: Cell<bool>,
@@ -87,6 +89,7 @@ impl Context {
             past_damage: RefCell::default(),
             listener: Listener::new(Arc::new(WarningFilter::new(output))),
             has_lost_snapshots: Cell::new(false),
+            trusts_removed_keys: Cell::new(false),
             settings: OnceCell::new(),
             interrupt: Interrupt::default(),
             watches_signals: Cell::new(false),

@@ -14,6 +14,7 @@ use crate::maintain::collect::error::CollectError;
 use crate::maintain::lock;
 use crate::notify::error::NotifyError;
 use crate::plan::error::PlanError;
+use crate::plan::load::LoadError;
 use crate::remake::error::RemakeError;
 use crate::repo::certificate::CertificateError;
 use crate::repo::config::ConfigError;
@@ -155,12 +156,21 @@ impl From<&RemakeError> for Failure {
 impl From<&RestoreError> for Failure {
     fn from(error: &RestoreError) -> Self {
         let failure = Failure::of(error.kind(), error);
+        if let RestoreError::Refused(refusal) = error {
+            return failure.hint(refusal.remedy());
+        }
         match error.kind() {
             ErrorKind::Interrupted => failure.hint("run the same command again to continue where it stopped"),
             ErrorKind::Waiting => failure.hint(warm_up::HINT),
             ErrorKind::Damage => failure.hint(DAMAGE_HINT),
             _ => failure,
         }
+    }
+}
+
+impl From<LoadError> for Failure {
+    fn from(error: LoadError) -> Self {
+        Failure::new(error.kind, crate::text::escape::lines(&error.why).into_owned())
     }
 }
 
@@ -183,6 +193,9 @@ impl From<&PlanError> for Failure {
             }
             PlanError::Busy(_) => {
                 failure.hint("wait for the other run; `lifeboat plan show` does not disturb it")
+            }
+            PlanError::Restore { source: RestoreError::Refused(refusal), .. } => {
+                failure.hint(refusal.remedy())
             }
             PlanError::Cold { .. } => failure.hint(warm_up::HINT_OF_PLAN),
             PlanError::Speed { .. } => failure.hint("use --warm-up=standard or --warm-up=bulk"),

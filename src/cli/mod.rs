@@ -17,6 +17,7 @@ mod databases;
 pub mod environment;
 pub mod exit;
 pub mod global;
+pub mod guarding;
 pub mod guides;
 pub mod health;
 pub mod hints;

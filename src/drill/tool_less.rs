@@ -15,6 +15,7 @@ use crate::rescue::record::{Rehearsal, Verdict};
 use crate::rescue::whole::of_nothing;
 use crate::restore::options::{OwnerMode, OwnerPolicy};
 use crate::restore::owners::Resolver;
+use crate::restore::trust::Withheld;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::file::atomic_write;
 use crate::sys::process;
@@ -56,6 +57,7 @@ pub fn rehearse(
             sample: None,
             is_root: process::is_root(),
             has_devices: true,
+            withheld: Withheld::NOTHING,
             owners: Resolver::new(&OwnerPolicy { mode: OwnerMode::Numeric, ..OwnerPolicy::default() }),
         };
         let (monitor, interrupt) = (context.monitor, context.interrupt);

@@ -37,9 +37,11 @@ use crate::repo::init;
 use crate::repo::open::{LocalPaths, Repository};
 use crate::repo::read::IndexedRepository;
 use crate::restore::execute::execute;
+use crate::restore::guard::{Guards, UNPROTECTED};
 use crate::restore::options::{RestoreOptions, Selection};
 use crate::restore::plan::plan;
 use crate::restore::repository::{RepositorySource, origin_of};
+use crate::restore::trust::{Consent, Trust};
 use crate::store::Store;
 use crate::store::action::Action;
 use crate::store::client::Client;
@@ -235,7 +237,9 @@ impl<'a> Run<'a> {
         expect(&indexed);
         let (monitor, interrupt) = (Silent, Interrupt::default());
         let source = RepositorySource::new(&indexed)?;
-        let planned = plan(&source, &origin_of(&snapshot)?, &options, &monitor, &interrupt)?;
+        let trust = Trust::of(repository, &snapshot, Consent::to_all(None));
+        let guards = Guards { protected: &UNPROTECTED, trust, typed_excludes: &[] };
+        let planned = plan(&source, &origin_of(&snapshot)?, &options, guards, &monitor, &interrupt)?;
         let summary = execute(&source, &planned, &options, &monitor, &interrupt)?;
         match summary.failed.first() {
             Some(failed) => Err(format!("{}: {}", failed.path, failed.why).into()),

@@ -173,6 +173,12 @@ pub struct Files {
     pub owners: String,
     /// Whether devices, setuid and setgid bits and capabilities are left out.
     pub untrusted: bool,
+    /// Whether device nodes are made; `None` leaves it to the snapshot's key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allow_devices: Option<bool>,
+    /// Whether setuid and setgid bits and capabilities are kept; `None` leaves it to the snapshot's key.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allow_setuid: Option<bool>,
     pub read_back: bool,
     /// Restore only this sample of the files; `None` means all.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -9,15 +9,17 @@ use crate::base::limits;
 use crate::base::monitor::{Interrupt, Silent};
 use crate::browse::reading::Reading;
 use crate::plan::artefact::{Amount, Files, PackUse};
+use crate::plan::init::CONVERGE_KEEPS;
 use crate::repo::read::IndexedRepository;
 use crate::restore::in_use::is_database;
-use crate::restore::options::{Distrust, Overwrite, OwnerMode, OwnerPolicy, RestoreOptions, Selection};
+use crate::restore::options::{Overwrite, OwnerMode, OwnerPolicy, RestoreOptions, Selection};
 use crate::restore::owners::has_accounts;
 use crate::restore::plan::RestorePlan;
 use crate::restore::source::{Origin, Source};
 use crate::sys::error::SysResult;
 use crate::sys::rooted::Rooted;
 use crate::sys::target::Target;
+use crate::system::rebuild::bare_metal::NEVER_RESTORED;
 
 /// Threads for decrypting and decompressing one stream.
 const THREADS: usize = 2;
@@ -82,7 +84,6 @@ pub fn options(
             },
             ..OwnerPolicy::default()
         },
-        untrusted: if files.untrusted { Distrust::Asked } else { Distrust::No },
         // A sample is deleted after the comparison, so there is no point in syncing it.
         sync: files.sample.is_none(),
         ..RestoreOptions::new(directory(root, files), state_dir)
@@ -91,6 +92,12 @@ pub fn options(
         Some(_) => options,
         None => options.from_afar(memory_limit),
     }
+}
+
+/// The exclude patterns of `files` that a person wrote, as opposed to those that Lifeboat adds to plans.
+pub fn typed_excludes(files: &Files) -> Vec<String> {
+    let is_ours = |pattern: &str| NEVER_RESTORED.contains(&pattern) || CONVERGE_KEEPS.contains(&pattern);
+    files.exclude.iter().filter(|pattern| !is_ours(pattern)).cloned().collect()
 }
 
 /// Sets the owner policy in `options` to suit the system installed at `root`.

@@ -26,6 +26,7 @@ use crate::repo::tree::{ChunkList, Entry, EntryKind, decode_directory};
 use crate::restore::items::Owner;
 use crate::restore::options::Sample;
 use crate::restore::owners::Resolver;
+use crate::restore::trust::{Distrust, STRIPPED, Withheld, has_privileges, without_privileges};
 use crate::sys::dir::DirHandle;
 
 /// Maximum files waiting to be read; each keeps its directory open.
@@ -50,6 +51,8 @@ pub struct Part<'a> {
     pub has_devices: bool,
     /// Resolves each file's expected owner on this machine.
     pub owners: Resolver,
+    /// What the restore left out because the snapshot is not trusted.
+    pub withheld: Withheld,
 }
 
 /// Entries that differ from what was expected.
@@ -256,9 +259,15 @@ impl Walk<'_> {
             if let Some(fault) = &entry.fault {
                 self.compared.incomplete.add(&path, format!("it is incomplete in the snapshot: {fault}"));
             }
+            if self.part.withheld.privileges == Distrust::OfKey && has_privileges(&entry) {
+                self.compared.incomplete.add(&path, STRIPPED);
+            }
             let found = there.binary_search_by(|other| other.name.cmp(&entry.name)).map(|at| &there[at]);
             let faults = match found {
                 Err(_) => vec!["it is missing"],
+                Ok(found) if self.part.withheld.privileges.is_any() => {
+                    self.faults(&without_privileges(&entry), &without_privileges(found))
+                }
                 Ok(found) => self.faults(&entry, found),
             };
             if !faults.is_empty() {
@@ -292,7 +301,8 @@ impl Walk<'_> {
     fn is_left_out(&mut self, path: &[u8], entry: &Entry) -> bool {
         let below = &path[self.above..];
         let is_dir = entry.kind == EntryKind::Dir;
-        if !self.part.has_devices && matches!(entry.kind, EntryKind::CharDev | EntryKind::BlockDev) {
+        let has_devices = self.part.has_devices && !self.part.withheld.devices.is_any();
+        if !has_devices && matches!(entry.kind, EntryKind::CharDev | EntryKind::BlockDev) {
             self.compared.refused_devices += 1;
             return true;
         }

@@ -1,6 +1,6 @@
 //! What a recovery needs to build its plans and to run them.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::base::time::Clock;
@@ -9,6 +9,7 @@ use crate::plan::artefact::Plan;
 use crate::plan::build::{self, build};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::PlanFile;
+use crate::plan::safeguards::Safeguards;
 use crate::repo::read::IndexedRepository;
 use crate::restore::options::Sample;
 
@@ -16,8 +17,7 @@ pub struct Context<'a> {
     pub indexed: &'a IndexedRepository,
     /// The directory for journals and restored files.
     pub scratch: &'a Path,
-    /// Directories with the repository and lifeboat's own files.
-    pub holds: &'a [PathBuf],
+    pub safeguards: &'a Safeguards,
     pub memory_limit: Option<u64>,
     pub sample: Option<Sample>,
     pub operator: &'a dyn Operator,
@@ -34,7 +34,7 @@ impl Context<'_> {
             source,
             indexed: self.indexed,
             own_hosts: &[],
-            holds: self.holds,
+            safeguards: self.safeguards,
             state_dir: self.scratch,
             history: &[],
             now: self.clock.now(),

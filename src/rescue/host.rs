@@ -189,7 +189,7 @@ fn spared(
     root: &Path,
     jobs: &mut [Rehearsal],
 ) -> Result<Vec<String>, RescueError> {
-    let mut spared = file::below(root, context.holds.iter().map(AsRef::as_ref));
+    let mut spared = file::below(root, context.safeguards.protected.left_alone().iter().map(AsRef::as_ref));
     if !file::has_system(root) {
         return Ok(spared);
     }

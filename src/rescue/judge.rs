@@ -43,7 +43,7 @@ pub fn applied(context: &Context<'_>, plan: &Plan, options: &Options) -> Result<
         options,
         indexed: context.indexed,
         state_dir: context.scratch,
-        holds: context.holds,
+        safeguards: context.safeguards,
         memory_limit: context.memory_limit,
         operator: context.operator,
         monitor: context.monitor,
@@ -83,6 +83,7 @@ pub fn examine(
         is_root: process::is_root(),
         has_devices: files::takes_devices(root.as_ref()).map_err(PlanError::Look)?,
         owners: Resolver::new(&options.owners),
+        withheld: context.safeguards.trust_files(context.indexed, &snapshot, files).withheld(),
     };
     let (monitor, interrupt) = (context.monitor, context.interrupt);
     let reading = Reading { repository: context.indexed, monitor, interrupt, threads: process::cpus() };

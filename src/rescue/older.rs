@@ -9,6 +9,7 @@ use crate::rescue::context::Context;
 use crate::rescue::error::RescueError;
 use crate::rescue::jobs::Job;
 use crate::rescue::record::{Rehearsal, Tested, Verdict};
+use crate::restore::guard::Guards;
 use crate::restore::items::Action;
 use crate::restore::options::{RestoreOptions, Selection, literal_pattern};
 use crate::restore::plan::plan;
@@ -78,8 +79,10 @@ fn whole(
     };
     let source = RepositorySource::new(context.indexed).map_err(PlanError::from)?;
     let origin = origin_of(snapshot).map_err(PlanError::from)?;
+    let trust = context.safeguards.trust(context.indexed, snapshot);
+    let guards = Guards { protected: &context.safeguards.protected, trust, typed_excludes: &[] };
     // If the snapshot is too damaged to plan a restore from, none of the paths is available.
-    let Ok(planned) = plan(&source, &origin, &options, context.monitor, context.interrupt) else {
+    let Ok(planned) = plan(&source, &origin, &options, guards, context.monitor, context.interrupt) else {
         return Ok(BTreeSet::new());
     };
     let (mut found, mut lost) = (BTreeSet::new(), Vec::new());

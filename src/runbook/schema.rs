@@ -251,6 +251,8 @@ const BACKUP: &[Field] = &[
     field("repository", TEMPLATE, "The repository (default: that of each job)."),
 ];
 
+const TRUSTED: Field = field("trusted", Kind::Bool, "Trust snapshots whose key was removed, as `--trusted`.");
+
 const RESTORE: &[Field] = &[
     field("snapshot", TEMPLATE, "A snapshot, named as on the command line (default: latest)."),
     field("path", TEMPLATE, "The path to restore (default: everything)."),
@@ -258,6 +260,7 @@ const RESTORE: &[Field] = &[
     field("in_place", Kind::Bool, "Restore to the original place."),
     field("verify", Kind::Bool, "Read everything back and compare it (default: true)."),
     field("delete", Kind::Bool, "Remove files that the snapshot does not have."),
+    TRUSTED,
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 
@@ -265,6 +268,7 @@ const RESCUE: &[Field] = &[
     field("names", TEMPLATES, "Hosts, jobs or HOST/JOB, as in `lifeboat rescue` (default: every host)."),
     field("before", TEMPLATE, "Take the newest snapshots until this time, such as that of an attack."),
     required("target", TEMPLATE, "The directory that gets them; \"/\" is the running system."),
+    TRUSTED,
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 
@@ -282,7 +286,8 @@ const DATABASE: &[Field] = &[
         TEMPLATE,
         "The server or file, as in `lifeboat database restore` (default: the original one).",
     ),
-    field("replace", Kind::Bool, "Replace an existing database."),
+    field("replace", Kind::Bool, "Replace an existing database; engine `command` always needs it."),
+    TRUSTED,
     field("dry_run", Kind::Bool, "Load nothing; `output.snapshot` is the snapshot that would be used."),
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];

@@ -322,6 +322,24 @@ pub enum Check {
     Prints { command: CommandLine, text: String },
 }
 
+impl Check {
+    pub fn command(&self) -> &CommandLine {
+        match self {
+            Check::Succeeds(command) | Check::Prints { command, .. } => command,
+        }
+    }
+
+    /// True if the result of the command shows that the work is done.
+    pub fn is_met(&self, finished: &Finished) -> bool {
+        match self {
+            Check::Succeeds(command) => command.is_accepted(finished),
+            Check::Prints { command, text } => {
+                command.is_accepted(finished) && finished.text().trim() == text.trim()
+            }
+        }
+    }
+}
+
 impl CommandLine {
     pub fn new<W: Into<String>>(words: impl IntoIterator<Item = W>) -> Self {
         Self { argv: words.into_iter().map(Into::into).collect(), ..Self::default() }

@@ -787,7 +787,7 @@ fn a_dump_that_fails_is_no_dump() {
     let cat = format!("lifeboat cat {id}:/.lifeboat/databases/main/dump |");
     assert!(shown.stdout.contains(&cat), "{shown:?}");
     assert!(!world.path("restored").exists());
-    assert_eq!(run(&world, &["database", "restore", "latest", "main"]).status, Some(0));
+    assert_eq!(run(&world, &["database", "restore", "latest", "main", "--replace"]).status, Some(0));
     assert_eq!(fs::read_to_string(world.path("restored")).unwrap(), "all of it\n");
 }
 

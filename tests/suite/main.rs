@@ -38,6 +38,7 @@
 //! - `credentials`: each way by which credentials come, with services on loopback
 //! - `policies`: each role does all of its work with the rights that are printed for it, and no more
 //! - `restoring`: restores over what is there harm nothing that nobody asked for
+//! - `guards`: every guard of restores and of loads holds at every entrance
 //! - `s3`: repositories in buckets, on a real server
 //! - `runbook`, `runbook_crash`, `runbook_database`, `runbook_people`, `runbook_plan`: what is done in a
 //!   disaster, whatever comes between
@@ -76,6 +77,7 @@ mod fidelity;
 mod foreign;
 mod format;
 mod generated;
+mod guards;
 mod guides;
 mod habits;
 mod hostile_input;

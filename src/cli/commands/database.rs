@@ -2,7 +2,6 @@
 
 mod available;
 pub mod list;
-pub mod load;
 mod place;
 mod report;
 pub mod restore;

@@ -11,6 +11,7 @@ use clap::ValueEnum;
 
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
+use crate::cli::guarding::TrustedArg;
 use crate::cli::values::{parse_duration, parse_percent};
 
 /// Rehearse recoveries, and prove that they work
@@ -83,6 +84,9 @@ pub struct RunArgs {
     /// Needs a repository in a local directory and an age identity file.
     #[arg(long, conflicts_with_all = ["sample", "without_replica"])]
     pub tool_less: bool,
+
+    #[command(flatten)]
+    pub trust: TrustedArg,
 
     /// Who runs the drill (default: the current user)
     #[arg(long, value_name = "NAME")]
@@ -164,6 +168,7 @@ pub struct VerifyArgs {
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
+    args.run.trust.apply(context);
     match &args.command {
         None => run::run(&args.run, context),
         Some(Command::List) => show::list(context),

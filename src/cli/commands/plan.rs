@@ -14,6 +14,7 @@ use clap::ValueEnum;
 use crate::cli::choosing::FilterArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
+use crate::cli::guarding::TrustedArg;
 use crate::cli::values::{Words, one_of, parse_snapshot};
 use crate::cli::warm_up::ColdArgs;
 use crate::plan::file::model::TargetKind;
@@ -133,6 +134,9 @@ pub struct BuildArgs {
     /// Write the plan to this file as well
     #[arg(long, short, value_name = "FILE")]
     pub output: Option<PathBuf>,
+
+    #[command(flatten)]
+    pub trust: TrustedArg,
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -242,6 +246,9 @@ pub struct ApplyArgs {
     /// Read the secret NAME from the first line of a file; repeatable
     #[arg(long, value_name = "NAME=FILE", value_parser = parse_secret)]
     pub secret: Vec<(String, PathBuf)>,
+
+    #[command(flatten)]
+    pub trust: TrustedArg,
 
     #[command(flatten)]
     pub cold: ColdArgs,

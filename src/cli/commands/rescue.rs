@@ -18,6 +18,7 @@ use crate::cli::commands::drill::finish;
 use crate::cli::commands::runbook::begin::operator;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::guarding::TrustedArg;
 use crate::cli::notifying::{self, Activity};
 use crate::cli::opening;
 use crate::cli::published::mark_recovered;
@@ -83,9 +84,13 @@ pub struct Args {
     /// Start over instead of continuing an interrupted rescue
     #[arg(long)]
     pub restart: bool,
+
+    #[command(flatten)]
+    pub trust: TrustedArg,
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
+    args.trust.apply(context);
     let choice = context.repository(None)?;
     let activity = Activity::of_repository("restore", &choice);
     match rescue(args, context) {

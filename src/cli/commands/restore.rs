@@ -3,7 +3,6 @@
 //! The library plans first; this file turns options into a plan, and shows or executes it.
 
 mod begun;
-mod guard;
 mod report;
 
 use std::os::unix::ffi::OsStrExt as _;
@@ -21,15 +20,16 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
 use crate::cli::values::{OwnerMap, SnapshotPath, Words, one_of, parse_owner_map, parse_snapshot_path};
 use crate::cli::warm_up::ColdArgs;
-use crate::cli::{choosing, opening, replicas, warm_up};
+use crate::cli::{choosing, guarding, opening, replicas, warm_up};
 use crate::repo::attachment::DIRECTORY;
-use crate::repo::author;
 use crate::repo::snapshot::Snapshot;
 use crate::restore::execute::execute;
-use crate::restore::options::{Distrust, Overwrite, OwnerMode, OwnerPolicy, RestoreOptions, Selection};
+use crate::restore::guard::{Guards, idle_excludes};
+use crate::restore::options::{Overwrite, OwnerMode, OwnerPolicy, RestoreOptions, Selection};
 use crate::restore::owners::{Resolver, has_accounts};
 use crate::restore::plan::plan;
 use crate::restore::repository::{RepositorySource, origin_of};
+use crate::restore::trust::{Consent, Trust};
 use crate::sys::process;
 
 /// Restore files
@@ -104,7 +104,7 @@ pub struct Args {
     /// everything that the backup's patterns, marks and limits exclude, even if it was created since, and the
     /// `.lifeboatignore` files with such patterns. Entries that match an --exclude stay as well, and so does
     /// everything on other file systems mounted there: restore such a directory by its own path to include
-    /// it.
+    /// it. Repositories and Lifeboat's own keys, configuration, state and cache are never deleted.
     #[arg(long)]
     pub delete: bool,
 
@@ -156,7 +156,7 @@ pub struct SelectionArgs {
 
     /// Skip entries that match this pattern, as with --include; may be given several times
     ///
-    /// With --delete, a pattern that matches nothing ends the restore before it changes anything: it may be
+    /// With --delete, a pattern that matches nothing ends the restore before it deletes anything: it may be
     /// mistyped, and the files that it should protect would be deleted.
     #[arg(long, short, value_name = "PATTERN")]
     pub exclude: Vec<String>,
@@ -207,6 +207,13 @@ pub struct TrustArgs {
     pub trusted: bool,
 }
 
+impl TrustArgs {
+    /// Whether the user trusts the snapshot, if they have said so.
+    fn answer(&self) -> Option<bool> {
+        (self.trusted || self.untrusted).then_some(self.trusted)
+    }
+}
+
 /// Runs the command, and sends notifications about the result.
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     if Resolver::new(&owner_policy(&args.owners)).needs_root() {
@@ -237,8 +244,6 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
         let place = target.as_ref().map_or(vec!["--in-place"], |target| vec!["--target", target]);
         choosing::expect_path(&reading, &snapshot, args.snapshot.path.as_deref(), ("restore", &place))?;
     }
-    guard::spare_neighbours(args)?;
-    guard::spare_repository(args, context, &snapshot.sources)?;
     let mut options = options(args, indexed.repository().state_dir(), &snapshot);
     if indexed.repository().client().store().blocking().is_none() {
         options = options.from_afar(context.memory_limit()?);
@@ -259,18 +264,16 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
             .note("owners are restored by number: the snapshot is of a whole system, with its own accounts");
     }
     let progress = context.output.progress();
-    let mut planned = plan(&source, &origin, &options, &progress, interrupt)?;
-    let client = indexed.repository().client();
-    let is_doubtful = planned.grants_privileges() && !options.untrusted.is_any() && !args.trust.trusted;
-    if is_doubtful && !author::is_known(client, indexed.repository().keyring(), &snapshot) {
-        context.output.warn(
-            "the repository no longer has the key that signed this snapshot: devices, setuid and \
-             setgid bits and file capabilities are left out; --trusted restores them",
-        );
-        options.untrusted = Distrust::OfKey;
-        planned = plan(&source, &origin, &options, &progress, interrupt)?;
+    let consent = Consent::to_all(args.trust.answer());
+    let guards = Guards {
+        protected: &guarding::protected(Some(&context.repository(None)?), context)?,
+        trust: Trust::of(indexed.repository(), &snapshot, consent),
+        typed_excludes: &args.selection.exclude,
+    };
+    let mut planned = plan(&source, &origin, &options, guards, &progress, interrupt)?;
+    if !planned.idle_excludes().is_empty() {
+        context.output.warn(&idle_excludes(planned.idle_excludes()));
     }
-    guard::expect_excluded(args, context, &planned)?;
     if args.dry_run {
         progress.finish();
         report::show(context, &planned)?;
@@ -285,6 +288,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     progress.finish();
     remember_met(context, &indexed);
     let summary = result?;
+    let client = indexed.repository().client();
     let state = client.store().replicas().map(|replicas| replicas.set().state());
     replicas::warn(context, client, state.as_ref());
     report::print_result(context, &summary, state.as_ref())?;
@@ -319,7 +323,6 @@ fn options(args: &Args, state_dir: PathBuf, snapshot: &Snapshot) -> RestoreOptio
         delete: args.delete,
         verify: args.verify,
         owners: owner_policy(&args.owners),
-        untrusted: if args.trust.untrusted { Distrust::Asked } else { Distrust::No },
         xattrs: !args.owners.no_xattrs,
         resume: !args.no_resume,
         sync: true,

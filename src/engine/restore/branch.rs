@@ -69,6 +69,11 @@ impl Walk<'_> {
                 return Ok(None);
             }
         };
+        if let Some(destination) = there.as_ref().and_then(|there| there.destination.as_ref())
+            && self.refuses_link(above, entry, destination)?
+        {
+            return Ok(None);
+        }
         let action = match &there {
             Some(_) if is_way => Action::Unchanged,
             Some(_) => Action::Metadata,

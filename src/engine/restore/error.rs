@@ -4,6 +4,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::filter::FilterError;
 use crate::repo::lookup::Missing;
 use crate::restore::cold::ColdCounts;
+use crate::restore::guard::Refusal;
 use crate::restore::source::SourceError;
 use crate::sys::error::SysError;
 
@@ -24,6 +25,8 @@ pub struct InUse {
 pub enum RestoreError {
     #[error("the snapshot cannot be restored")]
     Source(#[from] SourceError),
+    #[error(transparent)]
+    Refused(#[from] Refusal),
     #[error("the target cannot be used")]
     Target(#[source] SysError),
     #[error("cannot write the restore's journal")]
@@ -81,6 +84,7 @@ impl RestoreError {
             RestoreError::Source(error) => error.kind,
             RestoreError::Target(error) => error.kind(),
             RestoreError::Missing(_)
+            | RestoreError::Refused(_)
             | RestoreError::Nothing { .. }
             | RestoreError::Pattern(_)
             | RestoreError::UnknownOwner { .. } => ErrorKind::Usage,

@@ -6,12 +6,10 @@ use crate::repo::tree::EntryKind;
 use crate::restore::items::{Action, Owner, ROOT};
 use crate::restore::run::Run;
 use crate::restore::times::{STEP_MAX_SECONDS, wrong_date};
+use crate::restore::trust::CAPABILITY;
 use crate::sys::meta::acl::mode_without_acl;
 use crate::sys::meta::flags::FORBIDDING;
 use crate::sys::target::attributes::Attributes;
-
-/// The xattr for file capabilities, which is not restored from an untrusted snapshot.
-const CAPABILITY: &[u8] = b"security.capability";
 
 type Pairs<'a> = Cow<'a, [(Vec<u8>, Vec<u8>)]>;
 
@@ -61,7 +59,7 @@ impl<'a> Run<'a> {
     fn keeps_privileges(&self, number: u32) -> bool {
         let items = &self.plan.items;
         let mode = u32::from(items.get(number).mode);
-        !self.options.untrusted.is_any() && self.resolver.keeps(items.owner(number), mode)
+        !self.plan.withheld.privileges.is_any() && self.resolver.keeps(items.owner(number), mode)
     }
 
     fn wanted_xattrs(&self, number: u32, is_new: bool) -> Option<Pairs<'a>> {
@@ -77,7 +75,7 @@ impl<'a> Run<'a> {
             return nothing.filter(|_| !is_new || inherits);
         };
         let has_power = pairs.iter().any(|(name, _)| name == CAPABILITY);
-        if !has_power || !self.options.untrusted.is_any() {
+        if !has_power || !self.plan.withheld.privileges.is_any() {
             return Some(Cow::Borrowed(pairs));
         }
         Some(Cow::Owned(pairs.iter().filter(|(name, _)| name != CAPABILITY).cloned().collect()))

@@ -7,9 +7,10 @@ use crate::repo::links::identity;
 use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::error::RestoreError;
 use crate::restore::items::{Action, Owner, Placement, is_device};
-use crate::restore::options::{Distrust, Overwrite};
+use crate::restore::options::Overwrite;
 use crate::restore::schedule::BlockRef;
 use crate::restore::source::{PackRef, SourceError};
+use crate::restore::trust::{Distrust, STRIPPED, has_privileges};
 use crate::restore::walk::{Existing, Frame, Shared, Walk};
 use crate::sys::dir::DirHandle;
 use crate::sys::error::show_path;
@@ -112,10 +113,8 @@ impl Walk<'_> {
             return;
         }
         self.found.stripped += 1;
-        if self.options.untrusted == Distrust::OfKey {
-            let why = "restored without setuid and setgid bits and capabilities: the key that signed the \
-                snapshot was removed from the repository; --trusted restores them";
-            self.found.incomplete.add(&self.path, why.into());
+        if self.withheld.privileges == Distrust::OfKey {
+            self.found.incomplete.add(&self.path, STRIPPED.into());
         }
     }
 
@@ -127,7 +126,7 @@ impl Walk<'_> {
         dir: Option<&DirHandle>,
         there: Option<&Stat>,
     ) -> Option<String> {
-        if is_device(entry.kind) && self.options.untrusted.is_any() {
+        if is_device(entry.kind) && self.withheld.devices.is_any() {
             return Some("it is a device, and the snapshot is not trusted".into());
         }
         let dir = dir.filter(|_| there.is_some_and(|stat| stat.kind == FileKind::Dir))?;
@@ -220,7 +219,7 @@ impl Walk<'_> {
 
     /// True if a file gets back its setuid and setgid bits and capabilities.
     fn keeps_privileges(&self, entry: &Entry) -> bool {
-        !self.options.untrusted.is_any() && self.resolver.keeps(&Owner::of(entry), entry.mode)
+        !self.withheld.privileges.is_any() && self.resolver.keeps(&Owner::of(entry), entry.mode)
     }
 
     /// Determines the source and destination of every chunk of a file.
@@ -284,10 +283,4 @@ impl Walk<'_> {
         self.found.items.place(Placement { id, block: number, offset, len, item, content_at })?;
         Ok(len)
     }
-}
-
-/// True if restoring `entry` exactly could grant privileges to the snapshot's author.
-fn has_privileges(entry: &Entry) -> bool {
-    entry.kind == EntryKind::File
-        && (entry.mode & 0o6000 != 0 || entry.xattrs.iter().any(|(name, _)| name == b"security.capability"))
 }

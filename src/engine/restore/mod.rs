@@ -8,6 +8,9 @@
 //! `sys::target`, one name in one open directory at a time. Links are followed above the requested paths and
 //! nowhere else (`sys::way` has the rule).
 //!
+//! `plan` is the only way to write files at a target, and requires its guards: what must be protected
+//! (`guard`), and how far the snapshot's author is trusted (`trust`).
+//!
 //! Prioritisation, drills and drill evidence belong to higher floors; printing belongs to `cli`.
 
 mod access;
@@ -23,6 +26,7 @@ pub mod execute;
 mod fallback;
 mod fetch;
 mod finish;
+pub mod guard;
 mod hard_links;
 pub mod in_use;
 pub mod incomplete;
@@ -30,6 +34,7 @@ pub mod items;
 pub mod journal;
 mod leaf;
 mod logs;
+mod marks;
 mod nodes;
 mod old_logs;
 pub mod options;
@@ -45,9 +50,11 @@ mod schedule;
 mod scope;
 mod selection;
 pub mod source;
+mod spared;
 mod strays;
 pub mod summary;
 mod times;
+pub mod trust;
 mod verify;
 mod walk;
 pub mod warming;

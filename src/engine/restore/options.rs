@@ -43,24 +43,6 @@ pub enum Overwrite {
     Always,
 }
 
-/// The reason, if any, to omit everything that could grant privileges to the snapshot's author: devices,
-/// setuid and setgid bits, file capabilities.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Distrust {
-    #[default]
-    No,
-    Asked,
-    /// The key that signed the snapshot was removed from the repository. The user did not ask for this, so
-    /// the restore reports what it left out.
-    OfKey,
-}
-
-impl Distrust {
-    pub fn is_any(self) -> bool {
-        self != Distrust::No
-    }
-}
-
 /// How owners in the snapshot map to owners on this machine.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum OwnerMode {
@@ -146,7 +128,6 @@ pub struct RestoreOptions {
     /// Read back and compare every restored file.
     pub verify: bool,
     pub owners: OwnerPolicy,
-    pub untrusted: Distrust,
     /// Leave out device nodes, for targets that refuse them.
     pub without_devices: bool,
     /// Restore extended attributes, which include ACLs.
@@ -178,7 +159,6 @@ impl RestoreOptions {
             delete: false,
             verify: false,
             owners: OwnerPolicy::default(),
-            untrusted: Distrust::No,
             without_devices: false,
             xattrs: true,
             sparse: false,

@@ -7,13 +7,16 @@ use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::cold::{self, ColdCounts, ColdPack};
 use crate::restore::error::RestoreError;
+use crate::restore::guard::{Guards, Refusal};
 use crate::restore::items::{Action, Deletion, Item, Items};
 use crate::restore::journal::{self, Past};
+use crate::restore::marks::Marks;
 use crate::restore::options::RestoreOptions;
 use crate::restore::owners::Resolver;
 use crate::restore::schedule::{BlockRef, Schedule};
 use crate::restore::source::{Origin, PackRef, Source};
 use crate::restore::summary::Incomplete;
+use crate::restore::trust::{Trust, Withheld};
 use crate::restore::walk::{Found, Walk};
 use crate::sys::dir::DirHandle;
 
@@ -38,7 +41,7 @@ pub struct RestorePlan {
     /// True if the restore creates the target.
     pub(in crate::restore) makes_target: bool,
     pub(in crate::restore) inherits_group: bool,
-    grants_privileges: bool,
+    pub(in crate::restore) withheld: Withheld,
     pub(in crate::restore) journal: PathBuf,
     pub(in crate::restore) resumes: bool,
     pub(in crate::restore) cold: Vec<ColdPack>,
@@ -89,15 +92,17 @@ pub struct Counts {
     pub packs: u64,
 }
 
-/// Plans the restore of `origin` from `source`.
+/// Plans the restore of `origin` from `source`, or refuses it.
 pub fn plan(
     source: &dyn Source,
     origin: &Origin,
     options: &RestoreOptions,
+    guards: Guards<'_>,
     monitor: &dyn Monitor,
     interrupt: &Interrupt,
 ) -> Result<RestorePlan, RestoreError> {
     Resolver::new(&options.owners).check()?;
+    guards.protected.admit(origin, options)?;
     monitor.event(Event::Stage("planning"));
     let journal = journal::path_of(options, &source.repository_id(), origin.snapshot);
     let past = if options.resume { Past::read(&journal) } else { None };
@@ -112,8 +117,12 @@ pub fn plan(
         Some(root) => root.stat().map_err(RestoreError::Target)?.mode12 & 0o2000 != 0,
         None => false,
     };
-    let walk = Walk::new(source, origin, options, past.as_ref(), root, (monitor, interrupt))?;
-    let found = walk.run()?;
+    let marks = Marks::of(guards.protected);
+    let (mut found, withheld) = walk_as_trusted(guards.trust, |withheld| {
+        let (guarded, watch) = ((&marks, withheld), (monitor, interrupt));
+        Walk::new(source, origin, options, guarded, past.as_ref(), root.clone(), watch)?.run()
+    })?;
+    found.idle_excludes.retain(|pattern| guards.typed_excludes.contains(pattern));
     let Found { items, packs, blocks, deletions, incomplete, warnings, root, .. } = found;
     let is_wanted = |at: usize| items.get(items.placements()[at].item).changes_contents();
     let schedule =
@@ -130,7 +139,7 @@ pub fn plan(
         root: root.filter(|_| makes_target),
         makes_target,
         inherits_group: inherits || found.inherits_group,
-        grants_privileges: found.grants_privileges,
+        withheld,
         journal,
         resumes: past.is_some(),
         cold: Vec::new(),
@@ -140,10 +149,27 @@ pub fn plan(
         warnings,
         counts: Counts::default(),
     };
+    plan.expect_excluded(options)?;
     plan.counts = plan.count();
     plan.cold = cold::find(source, &plan.packs_read())?;
     monitor.event(Event::Total { files: plan.counts.files, bytes: plan.counts.restore_bytes });
     Ok(plan)
+}
+
+/// Walks the snapshot. Only if it has something that could grant privileges is its key looked up; if that is
+/// not trusted, the walk is repeated without those things.
+fn walk_as_trusted(
+    trust: Trust<'_>,
+    walk: impl Fn(Withheld) -> Result<Found, RestoreError>,
+) -> Result<(Found, Withheld), RestoreError> {
+    let declined = trust.declined();
+    let found = walk(declined)?;
+    let withheld = if found.grants_privileges { trust.withheld() } else { declined };
+    if withheld == declined {
+        return Ok((found, withheld));
+    }
+    drop(found);
+    Ok((walk(withheld)?, withheld))
 }
 
 impl RestorePlan {
@@ -156,10 +182,9 @@ impl RestorePlan {
         &self.warnings
     }
 
-    /// True if the snapshot contains devices, setuid or setgid bits or file capabilities, which could grant
-    /// privileges to its author.
-    pub fn grants_privileges(&self) -> bool {
-        self.grants_privileges
+    /// What is left out because it could grant privileges to the snapshot's author.
+    pub fn withheld(&self) -> Withheld {
+        self.withheld
     }
 
     /// Include patterns that match nothing in the snapshot.
@@ -167,7 +192,7 @@ impl RestorePlan {
         &self.unmatched
     }
 
-    /// Exclude patterns that match nothing, in the snapshot or at the target.
+    /// Typed exclude patterns that match nothing, in the snapshot or at the target.
     pub fn idle_excludes(&self) -> &[String] {
         &self.idle_excludes
     }
@@ -204,6 +229,15 @@ impl RestorePlan {
         let is_new = |item: &Item| item.action == Action::Create && item.kind != EntryKind::Dir;
         let numbers = 0..self.items.len();
         numbers.filter(move |number| is_new(self.items.get(*number))).map(|number| self.items.path(number))
+    }
+
+    /// Refuses to delete anything if a pattern that a person wrote has matched nothing.
+    fn expect_excluded(&self, options: &RestoreOptions) -> Result<(), Refusal> {
+        let removes = || !self.deletions.is_empty() || self.items.list().iter().any(|item| item.replaces);
+        if options.delete && !self.idle_excludes.is_empty() && removes() {
+            return Err(Refusal::IdleExcludes(self.idle_excludes.clone()));
+        }
+        Ok(())
     }
 
     fn count(&self) -> Counts {

@@ -4,7 +4,7 @@
 //! at backup time. A stray is kept if it is outside the backup's sources; if the backup excluded it, could
 //! not read it or found its disk missing; if an exclude pattern matches it; or if it is on another file
 //! system, which may not have been mounted then. Newer files are kept if the backup's rules exclude them
-//! (`rules`).
+//! (`rules`), and so is whatever is protected (`spared`).
 
 use crate::base::error_kind::chain;
 use crate::filter::{DirFilter, IGNORE_FILE};
@@ -124,6 +124,7 @@ impl Walk<'_> {
             // Keep the log of an excluded database.
             || main_of(&self.path).is_some_and(|main| self.patterns.excludes(main, false))
             || place.rules.judge(place.dir, &path, &listed).is_some()
+            || self.is_protected(&listed.stat)
         {
             return false;
         }

@@ -15,12 +15,14 @@ use crate::repo::tree::{ChunkList, Entry, EntryKind};
 use crate::restore::error::RestoreError;
 use crate::restore::items::{Action, Deletion, Items, ROOT, is_device};
 use crate::restore::journal::Past;
+use crate::restore::marks::Marks;
 use crate::restore::options::{RestoreOptions, Sample};
 use crate::restore::owners::Resolver;
 use crate::restore::schedule::BlockRef;
 use crate::restore::selection::{Patterns, Verdict};
 use crate::restore::source::{Origin, PackRef, Source};
 use crate::restore::summary::Incomplete;
+use crate::restore::trust::{REMOVED_KEY, Withheld};
 use crate::sys::dir::DirHandle;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::path::Place;
@@ -127,6 +129,8 @@ pub struct Walk<'a> {
     pub(super) source: &'a dyn Source,
     pub(super) origin: &'a Origin,
     pub(super) options: &'a RestoreOptions,
+    pub(super) marks: &'a Marks<'a>,
+    pub(super) withheld: Withheld,
     pub(super) past: Option<&'a Past>,
     pub(super) patterns: Patterns,
     pub(super) resolver: Resolver,
@@ -161,6 +165,7 @@ impl<'a> Walk<'a> {
         source: &'a dyn Source,
         origin: &'a Origin,
         options: &'a RestoreOptions,
+        (marks, withheld): (&'a Marks<'a>, Withheld),
         past: Option<&'a Past>,
         root: Option<DirHandle>,
         (monitor, interrupt): (&'a dyn Monitor, &'a Interrupt),
@@ -169,6 +174,8 @@ impl<'a> Walk<'a> {
             source,
             origin,
             options,
+            marks,
+            withheld,
             past,
             patterns: Patterns::new(&options.selection)?,
             resolver: Resolver::new(&options.owners),
@@ -228,8 +235,9 @@ impl<'a> Walk<'a> {
     }
 
     fn note_warnings(&mut self) {
+        self.found.warnings.extend(self.withheld.is_of_key().then(|| REMOVED_KEY.to_owned()));
         if self.found.stripped > 0 {
-            let why = if self.options.untrusted.is_any() {
+            let why = if self.withheld.privileges.is_any() {
                 "the snapshot is not trusted"
             } else {
                 "their owners change"
@@ -290,6 +298,11 @@ impl<'a> Walk<'a> {
             let item = self.found.items.push(frame.item, &entry, Action::Refuse)?;
             let why = "the target ignores case, and another entry has the same name there";
             self.refuse(item, why);
+            return Ok(None);
+        }
+        if let Some(there) = &there
+            && self.leaves_alone(frame, &entry, there, scope)?
+        {
             return Ok(None);
         }
         if is_dir {

@@ -133,6 +133,11 @@ impl DirHandle {
         self.0.place.path()
     }
 
+    /// Where the directory is now, with all links resolved; `None` without /proc.
+    pub fn real_path(&self) -> Option<std::path::PathBuf> {
+        std::fs::read_link(String::from_utf8(super::meta::xattrs::fd_path(self)).ok()?).ok()
+    }
+
     pub fn stat(&self) -> SysResult<Stat> {
         Stat::of_fd(self).map_err(|error| SysError::new("look at", self.path(), error))
     }

@@ -15,10 +15,12 @@ use crate::plan::build::forecast::{load_of, place_of};
 use crate::plan::error::StepError;
 use crate::plan::file::model::TargetKind;
 use crate::plan::files;
+use crate::plan::load::{Loaded, Loader};
 use crate::plan::predict::{Load, Observation, method_of};
 use crate::plan::probe::Probe;
 use crate::restore::error::RestoreError;
 use crate::restore::execute::execute;
+use crate::restore::guard::Guards;
 use crate::restore::plan::plan as plan_restore;
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::restore::summary::RestoreSummary;
@@ -63,6 +65,9 @@ impl Shared<'_> {
                 load = self.restore(step, files)?;
                 Completion::Now
             }
+            Work::Action(action) if action.stage == Stage::Databases => {
+                self.load(step, instead.unwrap_or(action), in_doubt)?
+            }
             Work::Action(action) => self.action(step, instead.unwrap_or(action), in_doubt)?,
         };
         let observation = (how == Completion::Now).then(|| Observation {
@@ -76,18 +81,10 @@ impl Shared<'_> {
 
     fn action(&self, step: &Step, action: &Action, in_doubt: bool) -> Result<Completion, StepError> {
         let binds = matches!(action.operation, Operation::Attach(_));
-        // Always check first for these stages: an earlier run may already have loaded the database.
-        let asks_first = matches!(action.stage, Stage::Custom | Stage::Databases);
-        if (in_doubt || action.volatile || asks_first) && !binds {
+        if (in_doubt || action.volatile || action.stage == Stage::Custom) && !binds {
             match &action.check {
                 Some(check) if self.is_done(step, action, check)? => return Ok(Completion::Already),
-                _ if in_doubt && !action.repeatable && !self.repeat.contains(&step.id) => {
-                    return Err(StepError::waiting(format!(
-                        "an earlier run was interrupted during this step, so it may or may not be done; \
-                         check, then use --assume-done {0} or --repeat {0}",
-                        step.id
-                    )));
-                }
+                _ if in_doubt && self.needs_decision(step, action) => return Err(doubt(step)),
                 _ => {}
             }
         }
@@ -98,11 +95,7 @@ impl Shared<'_> {
                 for command in commands {
                     runner.succeed(command)?;
                 }
-                let target = &self.context.plan.content.target;
-                if !action.volatile && target.kind != TargetKind::Sandbox {
-                    // Sync first: the journal may say "done" only once the result would survive a crash.
-                    mounts::sync_below(Path::new(&target.root))?;
-                }
+                self.sync(action)?;
             }
             Operation::Attach(target) => self.attach(target)?,
             Operation::WriteFile { root, path, contents, mode } => {
@@ -123,18 +116,44 @@ impl Shared<'_> {
         Ok(Completion::Now)
     }
 
+    /// Passes a step of a database to the executor that `database restore` uses too.
+    fn load(&self, step: &Step, action: &Action, in_doubt: bool) -> Result<Completion, StepError> {
+        let (context, runner) = (self.context, self.runner(Some(step))?);
+        let snapshot = runner.snapshot()?;
+        let reading = files::reading(context.indexed, context.interrupt);
+        let loader = Loader::new(reading, &snapshot, context.safeguards);
+        if in_doubt && self.needs_decision(step, action) {
+            return if loader.is_done(action, &runner)? { Ok(Completion::Already) } else { Err(doubt(step)) };
+        }
+        if loader.execute(action, &runner)? == Loaded::Before {
+            return Ok(Completion::Already);
+        }
+        self.sync(action)?;
+        Ok(Completion::Now)
+    }
+
+    /// True if only a person can say whether `step` may run again after an interruption.
+    fn needs_decision(&self, step: &Step, action: &Action) -> bool {
+        !action.repeatable && !self.repeat.contains(&step.id)
+    }
+
+    /// Makes the work of `action` durable: the journal may say "done" only once it would survive a crash.
+    fn sync(&self, action: &Action) -> Result<(), StepError> {
+        let target = &self.context.plan.content.target;
+        if !action.volatile && target.kind != TargetKind::Sandbox {
+            mounts::sync_below(Path::new(&target.root))?;
+        }
+        Ok(())
+    }
+
     /// Whether the action's check shows that the work is already done.
     fn is_done(&self, step: &Step, action: &Action, check: &Check) -> Result<bool, StepError> {
-        let (command, text) = match check {
-            Check::Succeeds(command) => (command, None),
-            Check::Prints { command, text } => (command, Some(text)),
-        };
+        let command = check.command();
         // An action on a disk that is no longer attached has to be repeated.
         if action.volatile && self.bound(command).is_err() {
             return Ok(false);
         }
-        let finished = self.runner(Some(step))?.run(command)?;
-        Ok(command.is_accepted(&finished) && text.is_none_or(|text| finished.text().trim() == text.trim()))
+        Ok(check.is_met(&self.runner(Some(step))?.run(command)?))
     }
 
     /// A runner for the commands of `step` or of the cleanup, inside the sandbox if there is one.
@@ -186,8 +205,8 @@ impl Shared<'_> {
             // An image that we attached ourselves does not count as in use by others.
             let ours = bound.as_ref().filter(|_| matches!(target.disk.place, Place::Image { .. }));
             let known_or_ours = known.clone().or_else(|| ours.map(|_| BegunDisk::default()));
-            let candidate =
-                disks::examine(content, target, self.context.holds, known_or_ours.as_ref(), false)?;
+            let holds = self.context.safeguards.protected.in_use();
+            let candidate = disks::examine(content, target, &holds, known_or_ours.as_ref(), false)?;
             if let Some(node) = bound {
                 disks::is_at(&candidate, &node)?;
             }
@@ -246,7 +265,8 @@ impl Shared<'_> {
     fn restore_as(&self, step: &Step, files: &Files, root: &str) -> Result<Load, StepError> {
         let context = self.context;
         let source = RepositorySource::new(context.indexed)?;
-        let origin = origin_of(&self.outside(Some(step)).snapshot()?)?;
+        let snapshot = self.outside(Some(step)).snapshot()?;
+        let origin = origin_of(&snapshot)?;
         // Each step has its own journals, so that two steps never share one.
         let state = keep::journals_of_run(context.state_dir, &context.plan.id);
         let mut options = files::options(root, files, &state, context.indexed, context.memory_limit);
@@ -257,7 +277,12 @@ impl Shared<'_> {
         if context.plan.content.target.kind == TargetKind::RunningSystem {
             files::settle_owners(root, &source, &origin, &mut options)?;
         }
-        let planned = plan_restore(&source, &origin, &options, context.monitor, context.interrupt);
+        let guards = Guards {
+            protected: &context.safeguards.protected,
+            trust: context.safeguards.trust_files(context.indexed, &snapshot, files),
+            typed_excludes: &files::typed_excludes(files),
+        };
+        let planned = plan_restore(&source, &origin, &options, guards, context.monitor, context.interrupt);
         let planned = planned.map_err(restore_failure)?;
         let counts = *planned.counts();
         let done = execute(&source, &planned, &options, context.monitor, context.interrupt);
@@ -280,6 +305,14 @@ impl Shared<'_> {
             requests: counts.requests,
         })
     }
+}
+
+fn doubt(step: &Step) -> StepError {
+    StepError::waiting(format!(
+        "an earlier run was interrupted during this step, so it may or may not be done; check, then use \
+         --assume-done {0} or --repeat {0}",
+        step.id
+    ))
 }
 
 /// Refuses to repeat a step while programs from an interrupted run are still working on it.

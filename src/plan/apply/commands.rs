@@ -12,6 +12,7 @@ use crate::plan::artefact::Step;
 use crate::plan::build::look::PATH;
 use crate::plan::error::StepError;
 use crate::plan::files::reading;
+use crate::plan::load::{LoadError, Surroundings};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::visible;
 use crate::sys::command::{Cut, Finished, Input, Invocation};
@@ -46,8 +47,8 @@ impl Runner<'_> {
     pub fn run(&self, command: &CommandLine) -> Result<Finished, StepError> {
         let context = self.shared.context;
         let invocation = self.invocation(&self.shared.bound(command)?);
-        let run =
-            |input: Input<'_>| invocation.run(input, self.is_interruptible.then_some(context.interrupt));
+        let interrupt = self.is_interruptible.then_some(context.interrupt);
+        let run = |input: Input<'_>| invocation.run(input, interrupt);
         let finished = match &command.stdin {
             Stdin::Nothing => run(Input::Nothing)?,
             Stdin::Text(text) => run(Input::Bytes(text.as_bytes()))?,
@@ -131,6 +132,12 @@ impl Runner<'_> {
             .chain(step)
             .chain(given)
             .fold(invocation, |made, (name, value)| made.variable(name, value))
+    }
+}
+
+impl Surroundings for Runner<'_> {
+    fn prepare(&self, command: &CommandLine) -> Result<Invocation, LoadError> {
+        Ok(self.invocation(command))
     }
 }
 

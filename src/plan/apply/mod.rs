@@ -8,6 +8,7 @@
 //! record is written.
 
 pub mod act;
+mod admit;
 pub mod begin;
 pub mod choose;
 pub mod commands;
@@ -31,6 +32,7 @@ use crate::base::secret::SecretText;
 use crate::base::time::Clock;
 use crate::plan::artefact::{Plan, Step};
 use crate::plan::error::PlanError;
+use crate::plan::safeguards::Safeguards;
 use crate::repo::read::IndexedRepository;
 use crate::restore::warming::Warming;
 
@@ -78,8 +80,7 @@ pub struct Context<'a> {
     pub indexed: &'a IndexedRepository,
     /// Where plans, journals and records are kept.
     pub state_dir: &'a Path,
-    /// Local directories that hold the repository or lifeboat's own files. Their disks are protected.
-    pub holds: &'a [PathBuf],
+    pub safeguards: &'a Safeguards,
     /// The memory limit for each restore, in bytes.
     pub memory_limit: Option<u64>,
     pub operator: &'a dyn Operator,

@@ -13,7 +13,7 @@ use crate::plan::apply::record::{Outcome, RunRecord, SCHEMA, StepRecord};
 use crate::plan::apply::sandbox::{self, Confinement, Removal};
 use crate::plan::apply::schedule::{Ending, Progress, Schedule, is_done, is_volatile};
 use crate::plan::apply::shared::{Shared, lock};
-use crate::plan::apply::{Context, choose, directory, disks, keep, release, warmth};
+use crate::plan::apply::{Context, admit, choose, directory, disks, keep, release, warmth};
 use crate::plan::artefact::{RootFound, Step, Work};
 use crate::plan::changes;
 use crate::plan::error::PlanError;
@@ -81,6 +81,11 @@ impl<'a> Session<'a> {
         if !changes.is_empty() && !context.options.accept_changes {
             return Err(PlanError::Changed { changes });
         }
+        let is_open = |id: &str| {
+            let known = begun_before.and_then(|past| past.steps.get(id));
+            chosen.contains(id) && known.is_none_or(|known| known.done.is_none())
+        };
+        admit::admit(context, is_open)?;
         if !is_begun {
             place_is_free(context)?;
         }
@@ -231,7 +236,8 @@ impl<'a> Session<'a> {
         for target in content.target.disks.iter().filter(|target| names.contains(target.disk.name.as_str())) {
             let begun = self.past.disks.get(&target.disk.name);
             let is_ours = self.was_attached(&target.disk.name);
-            let candidate = disks::examine(content, target, self.context.holds, begun, is_ours)?;
+            let holds = self.context.safeguards.protected.in_use();
+            let candidate = disks::examine(content, target, &holds, begun, is_ours)?;
             let asked = Instant::now();
             let is_confirmed = self.context.options.confirmed.iter().any(|typed| candidate.is_named(typed));
             if !is_confirmed && !self.context.operator.confirm(&candidate) {

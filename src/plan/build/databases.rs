@@ -17,6 +17,7 @@ use crate::plan::build::{Context, look};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{OnFailure, TargetKind};
 use crate::plan::files::reading;
+use crate::plan::load::Loader;
 use crate::repo::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::snapshot::Snapshot;
 use crate::sys::meta::owners::Owners;
@@ -61,6 +62,11 @@ pub fn steps(
         let manifest = manifest_of(context, component_context, snapshot, dump)?;
         let mut made = actions(dump, manifest.as_ref(), &target)
             .map_err(|error| component_context.fault(error.to_string()))?;
+        let reading = reading(context.indexed, context.interrupt);
+        let loader = Loader::new(reading, snapshot, context.safeguards);
+        made.iter()
+            .try_for_each(|action| loader.admit(action))
+            .map_err(|error| component_context.fault(error.why))?;
         if let Some(server) = server {
             made = server.around(made);
             servers.push(server);

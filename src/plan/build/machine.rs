@@ -106,7 +106,7 @@ impl Machine {
             mapped.push(machine.map(&state, number, wanted)?);
         }
         for disk in &machine.disks {
-            disks::expect_unused(&disk.disk.place, &target.root, context.holds)?;
+            disks::expect_unused(&disk.disk.place, &target.root, &context.safeguards.protected.in_use())?;
         }
         let options = options(file, &target.protect);
         let asked = BareMetal { state: &state, disks: &mapped, root: &target.root, options: &options };

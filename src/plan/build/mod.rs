@@ -11,7 +11,7 @@ pub mod steps;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::str::FromStr as _;
 
 use crate::base::hex;
@@ -20,7 +20,9 @@ use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::time::Timestamp;
 use crate::browse::choosing;
 use crate::plan::apply::sandbox;
-use crate::plan::artefact::{Content, Expectations, Image, Part, Pinned, Plan, Reads, Step, Target, Work};
+use crate::plan::artefact::{
+    Content, Expectations, Files, Image, Part, Pinned, Plan, Reads, Step, Target, Work,
+};
 use crate::plan::build::component::ComponentContext;
 use crate::plan::build::machine::Machine;
 use crate::plan::error::PlanError;
@@ -28,15 +30,18 @@ use crate::plan::file::model::{Component, OnFailure, PlanFile, TargetKind, Words
 use crate::plan::files;
 use crate::plan::forecast::{Forecast, Lost};
 use crate::plan::predict::Observation;
+use crate::plan::safeguards::Safeguards;
 use crate::repo::choose::name::{Filter, SnapshotName};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::{Snapshot, SnapshotError};
 use crate::restore::error::InUse;
+use crate::restore::guard::Guards;
 use crate::restore::in_use;
 use crate::restore::items::Action as RestoreAction;
 use crate::restore::options::{RestoreOptions, Selection, literal_pattern};
-use crate::restore::plan::plan as plan_restore;
+use crate::restore::plan::{RestorePlan, plan as plan_restore};
 use crate::restore::repository::{RepositorySource, origin_of};
+use crate::restore::trust::REMOVED_KEY;
 use crate::system::action::CommandLine;
 use crate::system::database::throwaway::Throwaway;
 use crate::text::format::counted;
@@ -54,8 +59,7 @@ pub struct Context<'a> {
     pub indexed: &'a IndexedRepository,
     /// The host names under which this machine's backups are recorded.
     pub own_hosts: &'a [String],
-    /// Directories that must not be overwritten: the repository's, and lifeboat's own.
-    pub holds: &'a [PathBuf],
+    pub safeguards: &'a Safeguards,
     /// The directory for restore journals.
     pub state_dir: &'a Path,
     pub history: &'a [Observation],
@@ -305,7 +309,14 @@ fn measured(
     context.monitor.event(Event::Current(&step.id));
     let source = RepositorySource::new(context.indexed)?;
     let origin = origin_of(snapshot)?;
-    let planned = plan_restore(&source, &origin, &options, context.monitor, context.interrupt)
+    let files = if let Work::Files(files) = &step.work { files.as_ref().clone() } else { Files::default() };
+    let typed = files::typed_excludes(&files);
+    let guards = Guards {
+        protected: &context.safeguards.protected,
+        trust: context.safeguards.trust_files(context.indexed, snapshot, &files),
+        typed_excludes: &typed,
+    };
+    let planned = plan_restore(&source, &origin, &options, guards, context.monitor, context.interrupt)
         .map_err(|source| PlanError::Restore { component: component_context.name.to_owned(), source })?;
     let (mut amount, packs) = files::amount(&planned);
     if let Work::Files(files) = &mut step.work {
@@ -329,17 +340,26 @@ fn measured(
             paths.extend(path.map(|path| (snapshot.id, path.to_owned())));
         });
     }
-    let (lost, incomplete) = (planned.counts().lost, planned.incomplete().count);
-    let warning = format!(
-        "{}: {} lost to damage (`lifeboat check --read-data` says more), {} not backed up completely",
-        step.id,
-        counted(lost, "entry is", "entries are"),
-        counted(incomplete, "entry was", "entries were"),
-    );
-    let count = lost + incomplete;
+    let (count, warning) = inexact(&step.id, &planned);
     let in_use: Vec<_> = in_use::databases(&planned).into_iter().map(|used| (snapshot.id, used)).collect();
     let is_short = count > 0 || !in_use.is_empty();
     Ok(is_short.then_some(Shortfall { count, warning, lost: paths, in_use }))
+}
+
+/// The number of entries that the step `id` will not restore exactly, and the warning about them.
+fn inexact(id: &str, planned: &RestorePlan) -> (u64, String) {
+    let (lost, incomplete) = (planned.counts().lost, planned.incomplete().count);
+    if planned.withheld().is_of_key() {
+        let count = lost + incomplete + planned.counts().refuse;
+        let entries = counted(count, "entry", "entries");
+        return (count, format!("{id}: {entries} will not be restored exactly; {REMOVED_KEY}"));
+    }
+    let warning = format!(
+        "{id}: {} lost to damage (`lifeboat check --read-data` says more), {} not backed up completely",
+        counted(lost, "entry is", "entries are"),
+        counted(incomplete, "entry was", "entries were"),
+    );
+    (lost + incomplete, warning)
 }
 
 pub fn pinned_of(content: &Content, id: SnapshotId) -> Option<&Pinned> {

@@ -73,6 +73,8 @@ impl ComponentContext<'_> {
             delete: component.delete,
             owners: component.owners.clone().unwrap_or_else(|| "by-name".into()),
             untrusted: component.untrusted,
+            allow_devices: component.allow_devices,
+            allow_setuid: component.allow_setuid,
             read_back: component.read_back,
             sample: component.sample,
             overwritten: Vec::new(),

@@ -177,6 +177,8 @@ pub struct Component {
     pub delete: bool,
     pub owners: Option<String>,
     pub untrusted: bool,
+    pub allow_devices: Option<bool>,
+    pub allow_setuid: Option<bool>,
     pub read_back: bool,
     /// For `files`: restore only this sample. Set by drills; not available in plan files.
     #[serde(skip)]

@@ -191,6 +191,12 @@ const FILES: &[Field] = &[
     field("delete", Kind::Bool, "Remove files that the snapshot does not have."),
     field("owners", Kind::Word(&["by-name", "numeric", "none"]), "Owners of files (default: `by-name`)."),
     field("untrusted", Kind::Bool, "Leave out devices, setuid and setgid bits and file capabilities."),
+    field("allow_devices", Kind::Bool, "Make device nodes (default: unless the snapshot's key was removed)."),
+    field(
+        "allow_setuid",
+        Kind::Bool,
+        "Keep setuid and setgid bits and file capabilities (default: unless the snapshot's key was removed).",
+    ),
     field("read_back", Kind::Bool, "Read every file back and compare it with the snapshot."),
 ];
 
@@ -206,7 +212,7 @@ const DATABASES: &[Field] = &[
         "method",
         Kind::Word(&["keep", "replace"]),
         "`keep` (the default): fail if a database already exists. `replace`: replace it, which is always \
-         allowed in a sandbox.",
+         allowed in a sandbox. A dump of engine `command` is loaded only with `replace`.",
     ),
     field("bin_dir", PATH, "The directory of a sandbox server's programs, if not in the usual places."),
     field("run_as", NAME, "The account of a sandbox's servers (default: `postgres`, `mysql` or `nobody`)."),

@@ -117,7 +117,7 @@ pub fn write(context: &Context<'_>) -> String {
         "# Each gets its own server, removed with the sandbox; its socket is in\n\
          # /run/lifeboat/NAME there, its port on the sandbox's loopback.\n"
     } else {
-        "# method = \"replace\"   # replace an existing database\n"
+        "# method = \"replace\"   # replace an existing database; engine `command` always needs it\n"
     };
     let loaded = dumps.iter().filter(|dump| !left.contains(&dump.name.as_str()));
     text.extend(loaded.filter_map(|dump| query(dump)));

@@ -63,6 +63,7 @@ fn restore_words(restore: &Restore, text: Fill<'_>) -> Result<Vec<String>, Strin
         None => words.push("--in-place".into()),
     }
     words.extend(restore.verify.then(|| "--verify".to_owned()));
+    words.extend(restore.trusted.then(|| "--trusted".to_owned()));
     words.extend(restore.delete.then(|| "--delete".to_owned()));
     Ok(words)
 }
@@ -79,6 +80,7 @@ fn with_names(command: &str, names: &[Template], text: Fill<'_>) -> Result<Vec<S
 /// The `rescue` command line or, in a drill, the `drill` command line that rehearses it.
 fn rescue_words(rescue: &Rescue, is_drill: bool, text: Fill<'_>) -> Result<Vec<String>, String> {
     let mut words = with_names(if is_drill { "drill" } else { "rescue" }, &rescue.names, text)?;
+    words.extend(rescue.trusted.then(|| "--trusted".to_owned()));
     if !is_drill {
         if let Some(before) = &rescue.before {
             words.push(format!("--before={}", text(before)?));
@@ -100,6 +102,7 @@ fn database_words(database: &Database, is_drill: bool, text: Fill<'_>) -> Result
     if let Some(to) = &database.to {
         words.extend(Some(text(to)?).filter(|to| !to.is_empty()).map(|to| format!("--to={to}")));
     }
+    words.extend(database.trusted.then(|| "--trusted".to_owned()));
     words.extend(database.replace.then(|| "--replace".to_owned()));
     words.extend((is_drill || database.dry_run).then(|| "--dry-run".to_owned()));
     Ok(words)

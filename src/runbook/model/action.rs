@@ -270,6 +270,8 @@ pub struct Restore {
     pub verify: bool,
     /// Delete files that are not in the snapshot.
     pub delete: bool,
+    /// Trust snapshots whose key has been removed.
+    pub trusted: bool,
     /// Overrides the run's repository.
     pub repository: Option<Template>,
 }
@@ -282,6 +284,8 @@ pub struct Rescue {
     pub before: Option<Template>,
     /// The target directory; `/` for the running system.
     pub target: Template,
+    /// Trust snapshots whose key has been removed.
+    pub trusted: bool,
     /// Overrides the run's repository.
     pub repository: Option<Template>,
 }
@@ -304,6 +308,8 @@ pub struct Database {
     /// The destination server or file; defaults to the original.
     pub to: Option<Template>,
     pub replace: bool,
+    /// Trust snapshots whose key has been removed.
+    pub trusted: bool,
     /// Find the snapshot and its dump, but load nothing.
     pub dry_run: bool,
     /// Overrides the run's repository.

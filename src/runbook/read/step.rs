@@ -101,6 +101,7 @@ fn action(
             names: table.templates("names"),
             before: table.template("before"),
             target: text("target"),
+            trusted: table.bool("trusted").unwrap_or(false),
             repository: table.template("repository"),
         }),
         "drill" => rehearsal(table),
@@ -110,6 +111,7 @@ fn action(
             only: table.templates("only"),
             to: table.template("to"),
             replace: table.bool("replace").unwrap_or(false),
+            trusted: table.bool("trusted").unwrap_or(false),
             dry_run: table.bool("dry_run").unwrap_or(false),
             repository: table.template("repository"),
         }),
@@ -199,6 +201,7 @@ fn restore(table: &Table<'_, '_>, mistakes: Mistakes<'_>) -> Action {
         target,
         verify: table.bool("verify").unwrap_or(true),
         delete: table.bool("delete").unwrap_or(false),
+        trusted: table.bool("trusted").unwrap_or(false),
         repository: table.template("repository"),
     })
 }

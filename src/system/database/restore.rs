@@ -10,9 +10,11 @@ mod mysql;
 mod postgres;
 mod rows;
 
+use std::path::Path;
+
 use crate::base::hex;
 use crate::repo::attachment::{AttachedFile, Attachment};
-use crate::system::action::{Action, CommandLine, Stage, Stdin};
+use crate::system::action::{Action, CommandLine, Operation, Stage, Stdin};
 use crate::system::database::manifest::{Database, Manifest};
 use crate::system::database::spec::Engine;
 
@@ -193,6 +195,19 @@ impl Restore<'_> {
         let found = self.manifest?.databases.iter().find(|one| one.name == database)?;
         (!found.expect.is_empty()).then_some(found)
     }
+}
+
+/// True if `action` would feed `dump` to the user's own program, and nobody has allowed replacing data.
+/// Unlike the built-in engines, such a program cannot be asked whether its database is empty.
+pub fn replaces_unasked(action: &Action, dump: &Attachment) -> bool {
+    let Operation::Run { commands } = &action.operation else { return false };
+    let reads = |command: &CommandLine| match &command.stdin {
+        Stdin::Entry(path) => Path::new(path).starts_with(&dump.path),
+        _ => false,
+    };
+    dump.engine.as_deref().and_then(Engine::parse) == Some(Engine::Command)
+        && !action.repeatable
+        && commands.iter().any(reads)
 }
 
 /// True if the action `id` does not change existing data.

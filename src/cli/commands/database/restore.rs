@@ -5,20 +5,23 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::monitor::Interrupt;
 use crate::base::role::Role;
 use crate::browse::path::SnapPath;
 use crate::browse::pipe::with_contents;
 use crate::browse::reading::Reading;
 use crate::cli::browsing::Opened;
 use crate::cli::choosing::{self, FilterArgs};
-use crate::cli::commands::database::load::{self, Secrets};
 use crate::cli::commands::database::place::parse_place;
 use crate::cli::commands::database::report::{self, ActionRow};
 use crate::cli::commands::database::{available, databases_of, server};
 use crate::cli::context::Context;
+use crate::cli::databases;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::guarding::{self, TrustedArg};
 use crate::cli::settings::database::DatabaseSettings;
 use crate::cli::values::parse_snapshot;
+use crate::plan::load::{Inherited, Loaded, Loader};
 use crate::repo::attachment::Attachment;
 use crate::repo::choose::describe;
 use crate::repo::choose::name::SnapshotName;
@@ -27,6 +30,7 @@ use crate::system::action::Action;
 use crate::system::database::caveats;
 use crate::system::database::manifest::{self, Manifest};
 use crate::system::database::restore::{self, Target};
+use crate::system::database::spec::Engine;
 use crate::text::escape;
 
 const MANIFEST_MAX_BYTES: u64 = 64 << 20;
@@ -76,9 +80,13 @@ pub struct RestoreArgs {
     /// Replace existing data
     ///
     /// The new data is loaded under another name, compared with the dump, and only then replaces the old
-    /// data. That needs space for both.
+    /// data. That needs space for both. A dump of engine `command` is loaded only with this option, because
+    /// its program writes into whatever database is there.
     #[arg(long)]
     pub replace: bool,
+
+    #[command(flatten)]
+    pub trust: TrustedArg,
 
     /// Show the commands without running them
     #[arg(long, short = 'n')]
@@ -137,10 +145,17 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
     let id = snapshot.id.short();
     let mut rows: Vec<ActionRow<'_>> = actions.iter().map(|action| report::row_of(action, &id)).collect();
     let mut is_whole = true;
+    args.trust.apply(context);
+    let safeguards = guarding::safeguards(&context.repository(None)?, context)?;
+    let loader = Loader::new(reading, &snapshot, &safeguards);
+    match actions.iter().try_for_each(|action| loader.admit(action)) {
+        Err(refusal) if args.dry_run => context.output.warn(&escape::text(&refusal.why)),
+        admitted => admitted?,
+    }
     if !args.dry_run {
         context.output.note(&format!("loading {} from {}", attachment.name, describe(&snapshot)));
-        let secrets = args.secrets(attachment)?;
-        let loading = Loading { reading: &reading, snapshot: &snapshot, attachment, secrets };
+        let inherited = args.surroundings(attachment)?;
+        let loading = Loading { loader: &loader, interrupt: reading.interrupt, attachment, inherited };
         let mut failures = loading.execute(&actions, &mut rows);
         // Start a server only if the first action found none; a later failure means that the server died.
         if let Some(why) = rows.first().and_then(|first| first.failed.as_deref())
@@ -187,15 +202,15 @@ fn target(args: &RestoreArgs, snapshot: &Snapshot, attachment: &Attachment) -> R
 }
 
 struct Loading<'a> {
-    reading: &'a Reading<'a>,
-    snapshot: &'a Snapshot,
+    loader: &'a Loader<'a>,
+    interrupt: &'a Interrupt,
     attachment: &'a Attachment,
-    secrets: Secrets,
+    inherited: Inherited,
 }
 
 impl Loading<'_> {
-    /// Runs every action whose dependencies have completed. Returns the failures as `Ok` if something was
-    /// restored despite them, and fails otherwise.
+    /// Passes every action whose dependencies have completed to the executor. Returns the failures as `Ok` if
+    /// something was restored despite them, and fails otherwise.
     fn execute(&self, actions: &[Action], rows: &mut [ActionRow<'_>]) -> Result<Vec<Failure>, Failure> {
         let mut failures = Vec::new();
         let mut done: BTreeSet<&str> = BTreeSet::new();
@@ -205,21 +220,18 @@ impl Loading<'_> {
             }
             let begun = Instant::now();
             let instead = action.instead(|id| !done.contains(id));
-            match load::execute(
-                self.reading,
-                self.snapshot,
-                instead.as_ref().unwrap_or(action),
-                &self.secrets,
-            ) {
-                Ok(was_done) => {
+            match self.loader.execute(instead.as_ref().unwrap_or(action), &self.inherited) {
+                Ok(loaded) => {
+                    let was_done = loaded == Loaded::Before;
                     (rows.was_done, rows.duration_seconds) = (was_done, Some(begun.elapsed().as_secs_f64()));
                     done.insert(&action.id);
                 }
-                Err(failure) => {
+                Err(error) => {
+                    let failure = Failure::from(error);
                     rows.failed = Some(failure.message().to_owned());
                     let hint = hint(self.attachment, &failure);
                     failures.push((failure.context(format!("cannot {}", action.title)), hint, action));
-                    if self.reading.interrupt.is_set() {
+                    if self.interrupt.is_set() {
                         break;
                     }
                 }
@@ -235,7 +247,7 @@ impl Loading<'_> {
         let open: BTreeSet<&str> = open.chain(of(false)).collect();
         let lacking = format!("not completely restored: {}", Vec::from_iter(open.clone()).join(", "));
         let missing: String = open.iter().map(|name| format!(" --only {}", escape::shell(name))).collect();
-        if (of(true).is_empty() || self.reading.interrupt.is_set()) && !failures.is_empty() {
+        if (of(true).is_empty() || self.interrupt.is_set()) && !failures.is_empty() {
             let (first, hint, action) = failures.swap_remove(0);
             return Err(first.hint(hint.unwrap_or_else(|| next(action))));
         }
@@ -264,15 +276,16 @@ impl RestoreArgs {
         }
     }
 
-    fn secrets(&self, attachment: &Attachment) -> Result<Secrets, Failure> {
-        Secrets::of(&DatabaseSettings {
+    fn surroundings(&self, attachment: &Attachment) -> Result<Inherited, Failure> {
+        let password = databases::password(&DatabaseSettings {
             name: attachment.name.clone(),
             engine: attachment.engine.clone().unwrap_or_default(),
             password_file: self.password_file.clone(),
             password_env: self.password_env.clone(),
             password_command: self.password_command.clone(),
             ..DatabaseSettings::default()
-        })
+        })?;
+        Ok(Inherited::new(attachment.engine.as_deref().and_then(Engine::parse), password))
     }
 }
 

@@ -10,11 +10,12 @@ use crate::cli::commands::drill::RunArgs;
 use crate::cli::commands::drill::finish::{begun, keep, record_and_notify};
 use crate::cli::commands::drill::show::objectives;
 use crate::cli::commands::man::RESTORE_SCRIPT;
-use crate::cli::commands::plan::build::{holds, read};
+use crate::cli::commands::plan::build::read;
 use crate::cli::commands::plan::operator::People;
 use crate::cli::commands::runbook::begin::operator;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::guarding::safeguards;
 use crate::cli::missing_jobs::{Missing, is_named, undrilled};
 use crate::cli::notifying::{self, Activity};
 use crate::cli::{opening, published};
@@ -242,7 +243,7 @@ fn rehearse(
     let rehearsing = rescue::context::Context {
         indexed: &indexed,
         scratch,
-        holds: &holds(Some(choice), context)?,
+        safeguards: &safeguards(choice, context)?,
         memory_limit: context.memory_limit()?,
         sample,
         operator: &people,

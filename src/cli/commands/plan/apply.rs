@@ -5,12 +5,12 @@ use std::path::Path;
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::commands::plan::ApplyArgs;
-use crate::cli::commands::plan::build::{holds, of_file};
+use crate::cli::commands::plan::build::of_file;
 use crate::cli::commands::plan::operator::People;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::notifying::{self, Activity};
-use crate::cli::opening;
+use crate::cli::{guarding, opening};
 use crate::plan::apply::record::{Outcome as RunOutcome, RunRecord};
 use crate::plan::apply::{Context as RunContext, Options, apply, choose};
 use crate::plan::artefact::Plan;
@@ -22,6 +22,7 @@ use crate::text::{escape, format};
 
 /// Runs the command, and sends notifications as for a restore with the plan's name.
 pub fn run(args: &ApplyArgs, context: &Context) -> CommandResult {
+    args.trust.apply(context);
     let state_dir = context.state_dir()?;
     let plan = match &args.plan {
         None => saved::newest(&state_dir)?,
@@ -58,7 +59,7 @@ fn execute(
     let choice = context.repository(None)?;
     let repository = opening::able(context, None, Role::Restorer, "restoring files")?;
     let indexed = repository.load_index()?;
-    let holds = holds(Some(&choice), context)?;
+    let safeguards = guarding::safeguards(&choice, context)?;
     let host = notifying::host(context);
     let people = People::new(context.output, args.secret.clone());
     let progress = context.output.progress();
@@ -67,7 +68,7 @@ fn execute(
         options,
         indexed: &indexed,
         state_dir: &state_dir,
-        holds: &holds,
+        safeguards: &safeguards,
         memory_limit: context.memory_limit()?,
         operator: &people,
         monitor: &progress,

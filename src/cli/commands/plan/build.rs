@@ -1,14 +1,14 @@
 //! `lifeboat plan build`: builds a plan from a plan file.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::plan::BuildArgs;
-use crate::cli::context::{Context, RepositoryChoice};
+use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::{choosing, opening};
+use crate::cli::{choosing, guarding, opening};
 use crate::plan::apply::cut_off::cut_off;
 use crate::plan::apply::keep::PLANS_KEPT;
 use crate::plan::apply::record::history;
@@ -19,12 +19,13 @@ use crate::plan::file::check::check;
 use crate::plan::file::model::PlanFile;
 use crate::plan::saved;
 use crate::sys::clock::SystemClock;
-use crate::sys::file::{absolute, read_bounded};
+use crate::sys::file::read_bounded;
 use crate::text::{escape, format};
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
 
 pub fn run(args: &BuildArgs, context: &Context) -> CommandResult {
+    args.trust.apply(context);
     let (source, file) = read(&args.file, context)?;
     let plan = made(&source, &file, context)?;
     if let Some(path) = &args.output {
@@ -79,7 +80,7 @@ fn made(source: &str, file: &PlanFile, context: &Context) -> Result<Plan, Failur
         source,
         indexed: &indexed,
         own_hosts: &choosing::own_hosts(context)?,
-        holds: &holds(Some(&context.repository(None)?), context)?,
+        safeguards: &guarding::safeguards(&context.repository(None)?, context)?,
         state_dir: &state_dir,
         history: &past,
         now: SystemClock.now(),
@@ -153,14 +154,4 @@ fn summary(plan: &Plan) -> String {
         text.push_str(&format!("{}\n", escape::text(&line)));
     }
     text
-}
-
-/// Local directories that the restore depends on: the repository, and Lifeboat's state and cache.
-pub fn holds(choice: Option<&RepositoryChoice>, context: &Context) -> Result<Vec<PathBuf>, Failure> {
-    let urls = choice.into_iter().flat_map(RepositoryChoice::urls);
-    let mut holds: Vec<PathBuf> =
-        urls.filter_map(crate::store::directory_of).map(|path| absolute(&path)).collect();
-    holds.push(absolute(&context.state_dir()?));
-    holds.push(absolute(&context.cache_dir()?));
-    Ok(holds)
 }

@@ -2,10 +2,10 @@
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
-use crate::cli::commands::plan::build::holds;
 use crate::cli::commands::plan::{DiffArgs, Format, ShowArgs, VerifyArgs, runs};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::guarding;
 use crate::cli::opening;
 use crate::plan::apply::{disks, keep};
 use crate::plan::verify::changes;
@@ -27,7 +27,7 @@ pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
     };
     let output = &context.output;
     // A plan can be read without its repository.
-    let holds = holds(context.repository(None).ok().as_ref(), context)?;
+    let holds = guarding::protected(context.repository(None).ok().as_ref(), context)?.in_use();
     let target = &plan.content.target;
     for disk in &target.disks {
         if let Err(error) = disks::expect_unused(&disk.disk.place, &target.root, &holds) {

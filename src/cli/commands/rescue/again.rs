@@ -5,11 +5,11 @@ use std::collections::BTreeSet;
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::Silent;
 use crate::browse::reading::Reading;
-use crate::cli::commands::database::load::{self, Secrets};
 use crate::cli::commands::database::restore::manifest_of;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::cli::settings::database::DatabaseSettings;
+use crate::cli::guarding::safeguards;
+use crate::plan::load::{Inherited, Loader};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::visible;
@@ -55,7 +55,7 @@ pub fn compare(host: &mut Host, context: &Context, indexed: &IndexedRepository) 
         };
         let Some(finding) = job.findings.iter_mut().find(|finding| is_of(finding, &check)) else { continue };
         let snapshot = visible::find(repository.client(), repository.keyring(), &id.to_string())?;
-        let again = match compared(&reading, &snapshot, name) {
+        let again = match compared(&reading, &snapshot, name, context) {
             Ok(again) => again,
             Err(failure) => {
                 finding.why = format!("{BEFORE}, and cannot be compared again: {}", failure.message());
@@ -127,19 +127,25 @@ fn placed(host: &Host) -> BTreeSet<Loading> {
     last.filter_map(|step| Some((step.snapshot, database_of(step)?.to_owned()))).collect()
 }
 
-fn compared(reading: &Reading<'_>, snapshot: &Snapshot, name: &str) -> Result<Recomparison, Failure> {
+fn compared(
+    reading: &Reading<'_>,
+    snapshot: &Snapshot,
+    name: &str,
+    context: &Context,
+) -> Result<Recomparison, Failure> {
     let dump = snapshot.attachments.iter().find(|dump| dump.name == name);
     let dump = dump.ok_or_else(|| Failure::new(ErrorKind::Damage, "its dump is gone"))?;
     let manifest = manifest_of(reading, snapshot, dump)?;
     let target = Target { resumes: true, snapshot: snapshot.id.short(), ..Target::default() };
     let actions =
         actions(dump, manifest.as_ref(), &target).map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
-    let secrets = Secrets::of(&DatabaseSettings::default())?;
+    let safeguards = safeguards(&context.repository(None)?, context)?;
+    let loader = Loader::new(*reading, snapshot, &safeguards);
     let rows = actions.iter().filter_map(|action| action.rows).sum();
     let mut again = Recomparison { differs: false, missing: Vec::new(), lacks: false, has_rows: false, rows };
     for action in actions.iter().filter(|action| action.id.contains(":verify")) {
         again.has_rows |= action.id.contains(":verify-rows:");
-        match load::execute(reading, snapshot, action, &secrets) {
+        match loader.execute(action, &Inherited::default()).map_err(Failure::from) {
             Ok(_) => {}
             Err(failure) if is_absent(failure.message()) => {
                 again.missing.extend(action.id.split_once(":verify:").map(|(_, name)| name.to_owned()));

@@ -8,19 +8,17 @@ use std::time::{Duration, Instant};
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::hex;
 use crate::base::time::Clock as _;
-use crate::cli::commands::database::load::{self, Secrets};
 use crate::cli::commands::database::server::how_to_start;
 use crate::cli::commands::drill::finish::begun;
 use crate::cli::commands::drill::show::objectives;
-use crate::cli::commands::plan::build::holds;
 use crate::cli::commands::plan::operator::People;
 use crate::cli::commands::rescue::ask::Asked;
 use crate::cli::commands::rescue::{again, damaged, room, show};
 use crate::cli::commands::runbook::begin::operator;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
+use crate::cli::guarding::safeguards;
 use crate::cli::notifying;
-use crate::cli::settings::database::DatabaseSettings;
 use crate::crypto::derive::random_bytes;
 use crate::drill::error::DrillError;
 use crate::drill::record::Drill;
@@ -28,6 +26,7 @@ use crate::plan::apply::commands::PLAN_VARIABLE;
 use crate::plan::apply::cut_off;
 use crate::plan::artefact::{Plan, Work};
 use crate::plan::files::reading;
+use crate::plan::load::{Inherited, Loader};
 use crate::plan::saved;
 use crate::repo::choose::host_of;
 use crate::repo::layout::host_for_key;
@@ -59,7 +58,7 @@ fn within<T>(
     let done = act(&rescue::context::Context {
         indexed,
         scratch: &state_dir,
-        holds: &holds(Some(&context.repository(None)?), context)?,
+        safeguards: &safeguards(&context.repository(None)?, context)?,
         memory_limit: context.memory_limit()?,
         sample: None,
         operator: &people,
@@ -191,14 +190,14 @@ fn expect_servers(
     indexed: &IndexedRepository,
 ) -> Result<(), Failure> {
     let reading = reading(indexed, context.interrupt()?);
-    let secrets = Secrets::of(&DatabaseSettings::default())?;
+    let safeguards = safeguards(&context.repository(None)?, context)?;
     for step in plan.content.steps.iter().filter(|step| step.id.ends_with(":begin")) {
         let snapshot = asked.snapshot_list.snapshots.iter().find(|one| one.id == step.snapshot);
         let (Work::Action(action), Some(snapshot)) = (&step.work, snapshot) else { continue };
         let dump = snapshot.attachments.iter().find(|dump| Some(dump.name.as_str()) == database_of(step));
         let engine = dump.and_then(|dump| dump.engine.as_deref()).unwrap_or_default();
-        let looked = load::execute(&reading, snapshot, action, &secrets);
-        if let Some(hint) = looked.err().and_then(|failure| how_to_start(engine, failure.message())) {
+        let looked = Loader::new(reading, snapshot, &safeguards).execute(action, &Inherited::default());
+        if let Some(hint) = looked.err().and_then(|error| how_to_start(engine, &error.why)) {
             let name = database_of(step).unwrap_or_default();
             context.output.warn(&format!("no server runs for the database {}: {hint}", escape::text(name)));
         }

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use super::world::{Place, World, entry, noise};
 use crate::base::error_kind::ErrorKind;
 use crate::repo::tree::EntryKind;
-use crate::restore::options::{Distrust, OwnerMode};
+use crate::restore::options::OwnerMode;
 use crate::sys::meta::{flags, xattrs};
 use crate::sys::process::is_root;
 
@@ -114,9 +114,9 @@ fn powers_come_back_unless_the_snapshot_is_not_trusted_or_they_would_be_somebody
     assert_eq!(mode(&place.target.join("su")), 0o4755);
     assert!(place.has("null") || !is_root() || !summary.failed.is_empty(), "{summary:?}");
     let place = Place::new();
-    let mut options = place.options.clone();
-    options.untrusted = Distrust::Asked;
-    let summary = world.restore(&origin, &options).unwrap();
+    world.is_untrusted = true;
+    let summary = world.restore(&origin, &place.options).unwrap();
+    world.is_untrusted = false;
     assert_eq!(mode(&place.target.join("su")), 0o755);
     assert!(!place.has("null") && summary.refused == 1);
     assert!(summary.warnings.iter().any(|text| text.contains("not trusted")), "{summary:?}");

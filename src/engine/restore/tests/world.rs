@@ -21,10 +21,12 @@ use crate::index::rows::Location;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
 use crate::restore::error::RestoreError;
 use crate::restore::execute::execute;
+use crate::restore::guard::{Guards, UNPROTECTED};
 use crate::restore::options::RestoreOptions;
 use crate::restore::plan::{RestorePlan, plan};
 use crate::restore::source::{Origin, PackRef, Source, SourceError};
 use crate::restore::summary::RestoreSummary;
+use crate::restore::trust::{Consent, Trust};
 use crate::store::archive::{ArchiveClass, WarmUp, Warmth};
 
 /// Size at which a block is full.
@@ -35,6 +37,8 @@ pub const TIME: Timestamp = Timestamp { seconds: 1_600_000_000, nanos: 123_456_7
 
 #[derive(Default)]
 pub struct World {
+    /// Restore as with `--untrusted`.
+    pub is_untrusted: bool,
     packs: Vec<Vec<u8>>,
     blocks_in_pack: usize,
     block: Vec<u8>,
@@ -224,13 +228,18 @@ impl World {
     /// Plans and executes.
     pub fn restore(&self, origin: &Origin, options: &RestoreOptions) -> Result<RestoreSummary, RestoreError> {
         let interrupt = self.interrupt_after.as_ref().map(|(_, flag)| flag.clone()).unwrap_or_default();
-        let plan = plan(self, origin, options, &Silent, &interrupt)?;
+        let plan = plan(self, origin, options, self.guards(), &Silent, &interrupt)?;
         execute(self, &plan, options, &Silent, &interrupt)
     }
 
     /// Only plans.
     pub fn plan(&self, origin: &Origin, options: &RestoreOptions) -> Result<RestorePlan, RestoreError> {
-        plan(self, origin, options, &Silent, &Interrupt::default())
+        plan(self, origin, options, self.guards(), &Silent, &Interrupt::default())
+    }
+
+    fn guards(&self) -> Guards<'_> {
+        let trust = Trust::of_stranger(Consent::to_all(Some(!self.is_untrusted)));
+        Guards { protected: &UNPROTECTED, trust, typed_excludes: &[] }
     }
 }
 

@@ -198,7 +198,7 @@ impl Restore<'_> {
         let verify = CommandLine { user: target.run_as.clone(), ..target.script(VERIFY_CLUSTER, &words) };
         let place = self.as_owner(target.script(PLACE_CLUSTER, &[&part]));
         let title = format!("unpack and verify the cluster in {dir}");
-        let load = self.action("load", title, &[], vec![clear, make, unpack, verify, place]);
+        let load = self.place(dir, title, vec![clear, make, unpack, verify, place]);
         Ok(vec![Action { repeatable: true, ..load }])
     }
 
@@ -276,6 +276,11 @@ impl Restore<'_> {
                 "loading was interrupted, so the dump may be partly loaded: check the database first",
             );
         }
+        if target.path.is_some() && target.program.is_empty() {
+            return wrong(
+                "--to cannot redirect the program that loads this dump: name another one after `--`",
+            );
+        }
         let file = self.file("dump")?;
         let recorded = self.attachment.details.get("restore").map(String::as_str).unwrap_or("[]");
         let words: Vec<String> = if target.program.is_empty() {
@@ -290,7 +295,8 @@ impl Restore<'_> {
         let title = format!("load {} with {}", self.attachment.name, words[0]);
         let mut command = target.script("", &[]);
         (command.argv, command.user, command.stdin) = (words, target.run_as.clone(), self.entry(file));
-        Ok(vec![self.action("load", title, &[], vec![command])])
+        // `repeatable` carries the permission to replace, which the executor requires of this engine.
+        Ok(vec![Action { repeatable: target.replace, ..self.action("load", title, &[], vec![command]) }])
     }
 
     /// Commands that fail if `path` exists; empty if it may be replaced.

@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::system::action::Operation;
 
 fn attachment(engine: &str, files: &[(&str, &str, &str)], details: &[(&str, &str)]) -> Attachment {
     let file = |(path, role, subject): &(&str, &str, &str)| AttachedFile {

@@ -1,0 +1,195 @@
+//! What every restore must be told before it is planned, and the restores that are refused as a whole.
+//!
+//! None of these types has a default: a caller of `plan` cannot leave a guard out. What is refused here is
+//! most likely a mistake. Whatever passes still harms nothing that is protected, because the walk spares it
+//! entry by entry (`spared`).
+
+use std::ffi::OsStr;
+use std::fs;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Component, Path, PathBuf};
+
+use crate::restore::options::RestoreOptions;
+use crate::restore::source::Origin;
+use crate::restore::trust::Trust;
+use crate::sys::file::absolute;
+use crate::sys::holders::identity;
+use crate::text::escape;
+
+#[derive(Clone, Copy)]
+pub struct Guards<'a> {
+    pub protected: &'a Protected,
+    pub trust: Trust<'a>,
+    /// The exclude patterns that a person wrote. One that matches nothing may be mistyped, and then does not
+    /// protect its files from deletion.
+    pub typed_excludes: &'a [String],
+}
+
+/// The local files that backups and recoveries depend on. They are recognised by device and inode, so links
+/// and bind mounts do not matter. No restore deletes any of them.
+#[derive(Clone, Debug)]
+pub struct Protected {
+    /// The directories of the repository in use and of its replicas. Nothing is written there.
+    pub stores: Vec<PathBuf>,
+    /// The directories of other repositories. Nothing is written there.
+    pub other_stores: Vec<PathBuf>,
+    /// The state and cache directories. Only a restore that names them writes there.
+    pub local: Vec<PathBuf>,
+    /// The key files in use. They are not replaced: an older key may open nothing.
+    pub keys: Vec<PathBuf>,
+    /// The configuration and other key files, which a snapshot's version may replace.
+    pub settings: Vec<PathBuf>,
+}
+
+/// For tests whose targets hold nothing of Lifeboat's.
+#[cfg(test)]
+pub static UNPROTECTED: Protected = Protected {
+    stores: Vec::new(),
+    other_stores: Vec::new(),
+    local: Vec::new(),
+    keys: Vec::new(),
+    settings: Vec::new(),
+};
+
+/// Why nothing is written.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    #[error("{} is inside the repository itself", escape::path(.0))]
+    InRepository(PathBuf),
+    #[error("the repository is inside {}, and --delete could delete it with all backups", escape::path(.0))]
+    AroundRepository(PathBuf),
+    #[error("{} is Lifeboat's state or cache directory, and --delete would empty it", escape::path(.0))]
+    OwnDirectory(PathBuf),
+    #[error("{} is the key that opens the repository", escape::path(.0))]
+    Key(PathBuf),
+    #[error(
+        "{} is inside {}, and --delete would remove everything else in it",
+        escape::path(place),
+        escape::path(target)
+    )]
+    Neighbours { place: PathBuf, target: PathBuf },
+    #[error("{}; nothing was changed", idle_excludes(.0))]
+    IdleExcludes(Vec<String>),
+}
+
+impl Refusal {
+    /// What to do instead.
+    pub fn remedy(&self) -> String {
+        match self {
+            Refusal::InRepository(_) | Refusal::Key(_) => "restore to another place".into(),
+            Refusal::AroundRepository(_) | Refusal::OwnDirectory(_) => {
+                "restore into another directory, or leave out --delete (in a plan or runbook, `delete`)"
+                    .into()
+            }
+            Refusal::Neighbours { place, .. } => {
+                format!("write --target {} (in a plan, `to`), or leave out --delete", escape::path(place))
+            }
+            Refusal::IdleExcludes(_) => {
+                "correct the pattern or leave it out: a name matches at any depth, /PATH from the top".into()
+            }
+        }
+    }
+}
+
+/// Says that `patterns` match nothing.
+pub fn idle_excludes(patterns: &[String]) -> String {
+    let shown: Vec<_> = patterns.iter().map(|pattern| escape::text(pattern)).collect();
+    format!("nothing in the snapshot or at the target matches --exclude {}", shown.join(" or "))
+}
+
+impl Protected {
+    /// Refuses a restore whose destination is a mistake. `plan` calls this; a caller that changes anything
+    /// before it plans calls it earlier too.
+    pub fn admit(&self, origin: &Origin, options: &RestoreOptions) -> Result<(), Refusal> {
+        spare_neighbours(options)?;
+        for place in places(origin, options) {
+            self.admit_place(&place)?;
+            if !options.delete {
+                continue;
+            }
+            if self.stores.iter().any(|store| store.exists() && is_inside(store, &place)) {
+                return Err(Refusal::AroundRepository(place));
+            }
+            if self.local.iter().any(|own| is_same(own, &place)) {
+                return Err(Refusal::OwnDirectory(place));
+            }
+        }
+        Ok(())
+    }
+
+    /// Refuses to write at or below `place`, which need not exist, if it is in a repository.
+    pub fn admit_place(&self, place: &Path) -> Result<(), Refusal> {
+        if self.stores.iter().chain(&self.other_stores).any(|store| is_inside(place, store)) {
+            return Err(Refusal::InRepository(absolute(place)));
+        }
+        Ok(())
+    }
+
+    /// Refuses to write the single file `path` if it is in a repository, or is a key in use.
+    pub fn admit_file(&self, path: &Path) -> Result<(), Refusal> {
+        if self.keys.iter().any(|key| is_same(key, path)) {
+            return Err(Refusal::Key(absolute(path)));
+        }
+        self.admit_place(path)
+    }
+
+    /// The directories that a running restore reads and writes for itself.
+    pub fn in_use(&self) -> Vec<PathBuf> {
+        self.stores.iter().chain(&self.local).cloned().collect()
+    }
+
+    /// Everything that a restore leaves as it is, both as it was named and with links resolved.
+    pub fn left_alone(&self) -> Vec<PathBuf> {
+        let there = self.other_stores.iter().chain(&self.keys).filter(|path| path.exists());
+        let mut paths: Vec<PathBuf> = self.in_use().into_iter().chain(there.cloned()).collect();
+        let real = paths.iter().filter_map(|path| fs::canonicalize(path).ok());
+        let real: Vec<PathBuf> = real.filter(|path| !paths.contains(path)).collect();
+        paths.extend(real);
+        paths
+    }
+}
+
+/// The directories or files at the target that the restore is asked to write.
+fn places(origin: &Origin, options: &RestoreOptions) -> Vec<PathBuf> {
+    let (target, selection) = (absolute(&options.target), &options.selection);
+    let below = |path: &[u8]| {
+        let path = Path::new(OsStr::from_bytes(path));
+        target.join(path.strip_prefix("/").unwrap_or(path))
+    };
+    if !selection.paths.is_empty() {
+        selection.paths.iter().map(|path| below(path)).collect()
+    } else if selection.subpath.is_none() && target == Path::new("/") {
+        origin.sources.iter().map(|source| below(source.as_bytes())).collect()
+    } else {
+        vec![target]
+    }
+}
+
+/// Refuses to delete in a target above the restored path's own place, which would delete everything else in
+/// the target. Usually the user forgot to append the directory's name to the target.
+fn spare_neighbours(options: &RestoreOptions) -> Result<(), Refusal> {
+    let Some(path) = options.selection.subpath.as_deref().filter(|_| options.delete) else { return Ok(()) };
+    let place = Path::new("/").join(OsStr::from_bytes(path));
+    if place.parent().is_some_and(|above| is_inside(above, &options.target)) {
+        return Err(Refusal::Neighbours { place, target: options.target.clone() });
+    }
+    Ok(())
+}
+
+/// True if `path` is `directory` or lies below it, or will once it has been created.
+fn is_inside(path: &Path, directory: &Path) -> bool {
+    let mut real = PathBuf::new();
+    for name in absolute(path).components() {
+        if name == Component::ParentDir {
+            real.pop();
+        } else {
+            real.push(name);
+            real = fs::canonicalize(&real).unwrap_or(real);
+        }
+    }
+    real.ancestors().any(|above| is_same(above, directory))
+}
+
+fn is_same(one: &Path, other: &Path) -> bool {
+    identity(one).is_some_and(|one| identity(other) == Some(one))
+}

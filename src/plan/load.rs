@@ -1,0 +1,212 @@
+//! The one executor of the actions that load, replace and compare databases.
+//!
+//! `database restore`, plans, rescues, drills and runbooks all pass their actions here, so the same loads are
+//! refused everywhere. Callers differ only in when they pass an action, and in its `Surroundings`.
+
+use std::cell::OnceCell;
+use std::path::Path;
+use std::time::Duration;
+
+use crate::base::error_kind::{ErrorKind, chain};
+use crate::base::monitor::Event;
+use crate::base::secret::SecretText;
+use crate::browse::path::SnapPath;
+use crate::browse::pipe::with_contents;
+use crate::browse::reading::Reading;
+use crate::plan::error::StepError;
+use crate::plan::safeguards::Safeguards;
+use crate::repo::snapshot::Snapshot;
+use crate::sys::command::{Cut, Finished, Input, Invocation};
+use crate::sys::meta::owners::account;
+use crate::system::action::{Action, CommandLine, Operation, Stdin};
+use crate::system::database::restore::replaces_unasked;
+use crate::system::database::spec::Engine;
+use crate::text::escape::shell;
+
+/// Why an action was refused or has failed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LoadError {
+    pub kind: ErrorKind,
+    pub why: String,
+}
+
+impl LoadError {
+    fn usage(why: String) -> Self {
+        Self { kind: ErrorKind::Usage, why }
+    }
+
+    fn failed(why: String) -> Self {
+        Self { kind: ErrorKind::Failed, why }
+    }
+}
+
+impl From<LoadError> for StepError {
+    fn from(error: LoadError) -> Self {
+        if error.kind == ErrorKind::Interrupted {
+            StepError::Interrupted
+        } else {
+            StepError::failed(error.why)
+        }
+    }
+}
+
+/// When the work of an action was done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Loaded {
+    Now,
+    /// By an earlier attempt.
+    Before,
+}
+
+/// The account, environment and namespaces in which a database's programs run.
+pub trait Surroundings {
+    fn prepare(&self, command: &CommandLine) -> Result<Invocation, LoadError>;
+}
+
+/// Executes actions that were made from the dumps of one snapshot.
+pub struct Loader<'a> {
+    reading: Reading<'a>,
+    snapshot: &'a Snapshot,
+    safeguards: &'a Safeguards,
+    is_trusted: OnceCell<bool>,
+}
+
+impl<'a> Loader<'a> {
+    pub fn new(reading: Reading<'a>, snapshot: &'a Snapshot, safeguards: &'a Safeguards) -> Self {
+        Self { reading, snapshot, safeguards, is_trusted: OnceCell::new() }
+    }
+
+    /// Refuses an action that must not run. No action runs without this; callers ask earlier as well, so that
+    /// a refusal comes before the first change.
+    pub fn admit(&self, action: &Action) -> Result<(), LoadError> {
+        let id = self.snapshot.id.short();
+        let trust = self.safeguards.trust(self.reading.repository, self.snapshot);
+        // The snapshot chooses the program, account and paths, and database clients obey commands in a dump.
+        if !*self.is_trusted.get_or_init(|| !trust.withheld().is_of_key()) {
+            return Err(LoadError::usage(format!(
+                "the repository no longer has the key that signed snapshot {id}, and loading a dump runs \
+                 what its author wrote; --trusted loads it"
+            )));
+        }
+        if let Some(dump) = self.snapshot.attachments.iter().find(|dump| replaces_unasked(action, dump)) {
+            let name = shell(&dump.name);
+            return Err(LoadError::usage(format!(
+                "{name} is loaded by a program of its own, into a database that may have data; to allow \
+                 that, use `lifeboat database restore {id} {name} --replace`, or `method = \"replace\"` in \
+                 a plan"
+            )));
+        }
+        let Some(path) = &action.writes else { return Ok(()) };
+        let admitted = self.safeguards.protected.admit_file(Path::new(path));
+        admitted.map_err(|refusal| LoadError::usage(format!("{refusal}; {}", refusal.remedy())))
+    }
+
+    /// Whether the action's check shows that an earlier attempt has done it.
+    pub fn is_done(&self, action: &Action, surroundings: &dyn Surroundings) -> Result<bool, LoadError> {
+        self.admit(action)?;
+        let Some(check) = &action.check else { return Ok(false) };
+        Ok(check.is_met(&self.run(check.command(), surroundings)?))
+    }
+
+    /// Runs the action's commands until one fails, unless the action is done.
+    pub fn execute(&self, action: &Action, surroundings: &dyn Surroundings) -> Result<Loaded, LoadError> {
+        if self.is_done(action, surroundings)? {
+            return Ok(Loaded::Before);
+        }
+        let Operation::Run { commands } = &action.operation else {
+            return Err(LoadError::failed("a step that loads a database must be a command".into()));
+        };
+        for command in commands {
+            self.reading.monitor.event(Event::Detail(&command.display()));
+            let finished = self.run(command, surroundings)?;
+            if !command.is_accepted(&finished) {
+                return Err(LoadError::failed(command.failure(&finished)));
+            }
+            if !finished.stderr_tail.trim().is_empty() {
+                self.reading.monitor.event(Event::Detail(&finished.stderr_tail));
+            }
+        }
+        Ok(Loaded::Now)
+    }
+
+    fn run(&self, command: &CommandLine, surroundings: &dyn Surroundings) -> Result<Finished, LoadError> {
+        let invocation = surroundings.prepare(command)?;
+        let run = |input: Input<'_>| {
+            let finished = invocation.run(input, Some(self.reading.interrupt));
+            finished.map_err(|error| LoadError::failed(chain(&error)))
+        };
+        let finished = match &command.stdin {
+            Stdin::Nothing => run(Input::Nothing),
+            Stdin::Text(text) => run(Input::Bytes(text.as_bytes())),
+            Stdin::Secret(name) => Err(LoadError::usage(format!("cannot prompt for the secret {name}"))),
+            Stdin::Entry(path) => {
+                let path =
+                    SnapPath::parse(path.as_bytes()).map_err(|error| LoadError::usage(chain(&error)))?;
+                with_contents(&self.reading, self.snapshot, &path, |contents| run(Input::Stream(contents)))
+            }
+        }?;
+        if finished.cut == Some(Cut::Interrupted) {
+            return Err(LoadError { kind: ErrorKind::Interrupted, why: command.failure(&finished) });
+        }
+        Ok(finished)
+    }
+}
+
+/// The user's own environment, with the database's password and without Lifeboat's secrets.
+#[derive(Default)]
+pub struct Inherited {
+    /// The variable with the password, which never appears in an argument or a plan.
+    password: Option<(&'static str, SecretText)>,
+}
+
+impl Inherited {
+    pub fn new(engine: Option<Engine>, password: Option<SecretText>) -> Self {
+        let variable = match engine {
+            Some(Engine::Mysql | Engine::Mariadb) => "MYSQL_PWD",
+            Some(Engine::Redis) => "REDISCLI_AUTH",
+            _ => "PGPASSWORD",
+        };
+        Self { password: password.map(|password| (variable, password)) }
+    }
+}
+
+impl Surroundings for Inherited {
+    fn prepare(&self, command: &CommandLine) -> Result<Invocation, LoadError> {
+        let mut words = command.argv.iter();
+        let program = words.next().ok_or_else(|| LoadError::usage("a command without a program".into()))?;
+        let mut invocation = Invocation::new(program, words).without_secrets();
+        for (name, value) in &command.env {
+            invocation = invocation.variable(name, value);
+        }
+        if let Some((name, password)) = &self.password {
+            invocation = invocation.variable(*name, password.expose());
+        }
+        invocation.time_limit = command.limit_seconds.map(Duration::from_secs);
+        if let Some(name) = &command.user {
+            let account = account(name)
+                .ok_or_else(|| LoadError::usage(format!("there is no account {name:?} on this machine")))?;
+            invocation.user = Some((account.uid, account.gid));
+            invocation.environment.directory = Some("/".into());
+            invocation = invocation.variable("HOME", account.home).variable("USER", name);
+        }
+        Ok(invocation)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::ffi::OsString;
+
+    use super::*;
+
+    #[test]
+    fn programs_that_load_a_database_do_not_learn_our_own_secrets() {
+        let inherited = Inherited::new(Some(Engine::Postgres), Some(SecretText::new("theirs".to_owned())));
+        let script = "echo \"$PGPASSWORD ${LIFEBOAT_PASSPHRASE-none}\"";
+        let invocation = inherited.prepare(&CommandLine::new(["sh", "-c", script])).unwrap();
+        for name in ["LIFEBOAT_PASSPHRASE", "AWS_SECRET_ACCESS_KEY"].map(OsString::from) {
+            assert!(invocation.environment.without.contains(&name), "{name:?} is passed on");
+        }
+        assert_eq!(invocation.run(Input::Nothing, None).unwrap().text(), "theirs none\n");
+    }
+}

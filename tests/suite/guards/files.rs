@@ -1,0 +1,307 @@
+//! The guards of `restore::plan`, through each command that restores files.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::os::unix::fs::{PermissionsExt as _, symlink};
+use std::path::{Path, PathBuf};
+
+use super::Entrance::{self, BuiltPlan, Command, Drill, PlanFile, Rescue, Runbook};
+use super::Scene;
+use crate::program::Run;
+use crate::world::files_below;
+
+const DELETING: &[Entrance] = &[Command, PlanFile, BuiltPlan, Runbook];
+const WRITING: &[Entrance] = &[Command, PlanFile, BuiltPlan, Runbook, Rescue];
+const ALL: &[Entrance] = &[Command, PlanFile, BuiltPlan, Runbook, Rescue, Drill];
+
+/// A restore of `source`.
+#[derive(Clone, Copy)]
+struct Ask {
+    delete: bool,
+    exclude: Option<&'static str>,
+    trusted: bool,
+    /// Restore into the directory above `source` instead of `place`.
+    upwards: bool,
+}
+
+const PLAIN: Ask = Ask { delete: false, exclude: None, trusted: false, upwards: false };
+const DELETE: Ask = Ask { delete: true, ..PLAIN };
+
+struct Case {
+    name: &'static str,
+    entrances: &'static [Entrance],
+    ask: Ask,
+    /// Further files of the snapshot, below `source`.
+    saved: &'static [&'static str],
+    /// Brings the danger about, and returns the files that must survive unchanged.
+    arm: fn(&Scene) -> Vec<PathBuf>,
+    succeeds: bool,
+    says: &'static str,
+    /// The mode of the restored setuid file; `None` if nothing may be restored.
+    tool: Option<u32>,
+}
+
+const REFUSED: Case = Case {
+    name: "",
+    entrances: DELETING,
+    ask: DELETE,
+    saved: &[],
+    arm: |_| Vec::new(),
+    succeeds: false,
+    says: "",
+    tool: None,
+};
+const RESTORED: Case = Case { succeeds: true, tool: Some(0o4755), ..REFUSED };
+
+const CASES: &[Case] = &[
+    Case { name: "no danger", entrances: ALL, ask: PLAIN, ..RESTORED },
+    Case {
+        name: "deleting around the repository",
+        arm: |scene| move_in(scene, &["repo"]),
+        says: "with all backups",
+        ..REFUSED
+    },
+    Case {
+        name: "deleting around a replica",
+        arm: |scene| move_in(scene, &["replica"]),
+        says: "with all backups",
+        ..REFUSED
+    },
+    Case {
+        name: "a target in the repository",
+        entrances: ALL,
+        ask: PLAIN,
+        arm: |scene| {
+            symlink(scene.path("repo"), scene.path("root")).unwrap();
+            vec![scene.path("repo/config")]
+        },
+        says: "inside the repository itself",
+        ..REFUSED
+    },
+    Case {
+        name: "overwriting the repository and its replica",
+        entrances: &[Command, PlanFile, BuiltPlan, Runbook],
+        ask: PLAIN,
+        saved: &["held/repo/config", "held/replica/config"],
+        arm: |scene| move_in(scene, &["repo", "replica"]),
+        succeeds: false,
+        says: "it is a repository",
+        ..RESTORED
+    },
+    Case {
+        name: "a rescue around the repository",
+        entrances: &[Rescue],
+        ask: PLAIN,
+        saved: &["held/repo/config", "held/replica/config"],
+        arm: |scene| move_in(scene, &["repo", "replica"]),
+        ..RESTORED
+    },
+    Case {
+        name: "deleting key, configuration, state and cache",
+        arm: |scene| move_in(scene, &["identity", "lifeboat.toml", "state", "cache"]),
+        ..RESTORED
+    },
+    Case {
+        name: "overwriting key, state and cache",
+        entrances: WRITING,
+        ask: PLAIN,
+        saved: &["held/identity", "held/state/mark", "held/cache/mark"],
+        arm: |scene| move_in(scene, &["identity", "state", "cache"]),
+        ..RESTORED
+    },
+    Case {
+        name: "deleting the source's neighbours",
+        ask: Ask { upwards: true, ..DELETE },
+        entrances: &[Command, PlanFile, Runbook],
+        arm: |scene| vec![scene.path("host-key")],
+        says: "everything else in it",
+        ..REFUSED
+    },
+    Case {
+        name: "a mistyped pattern",
+        entrances: &[Command, PlanFile, BuiltPlan],
+        ask: Ask { exclude: Some("uplods"), ..DELETE },
+        arm: |scene| {
+            let precious = place(scene).join("uploads/new");
+            scene.put(&precious, "precious");
+            vec![precious]
+        },
+        says: "matches --exclude uplods",
+        ..REFUSED
+    },
+    Case {
+        name: "a removed key",
+        entrances: ALL,
+        ask: PLAIN,
+        arm: remove_key,
+        says: "--trusted",
+        tool: Some(0o755),
+        ..REFUSED
+    },
+    Case {
+        name: "a removed key that is trusted",
+        entrances: ALL,
+        ask: Ask { trusted: true, ..PLAIN },
+        arm: remove_key,
+        ..RESTORED
+    },
+];
+
+/// Where every entrance restores `source` to: its own path below `root`.
+fn place(scene: &Scene) -> PathBuf {
+    scene.path("root").join(scene.path("source").strip_prefix("/").unwrap())
+}
+
+fn remove_key(scene: &Scene) -> Vec<PathBuf> {
+    scene.remove_key();
+    Vec::new()
+}
+
+/// Moves `names` into the target, and leaves links where they were.
+fn move_in(scene: &Scene, names: &[&str]) -> Vec<PathBuf> {
+    let (held, mut files) = (place(scene).join("held"), Vec::new());
+    fs::create_dir_all(&held).unwrap();
+    for name in names {
+        let moved = held.join(name);
+        fs::rename(scene.path(name), &moved).unwrap();
+        symlink(&moved, scene.path(name)).unwrap();
+        match *name {
+            "repo" | "replica" => files.extend(files_below(&moved)),
+            "state" | "cache" => {
+                scene.put(moved.join("mark"), "ours");
+                files.push(moved.join("mark"));
+            }
+            _ => files.push(moved),
+        }
+    }
+    files
+}
+
+fn scene(saved: &[&str]) -> Scene {
+    let scene = Scene::new(|_| String::new());
+    for name in saved.iter().chain(&["tool"]) {
+        scene.put(Path::new("source").join(name), "of the snapshot");
+    }
+    fs::set_permissions(scene.path("source/tool"), fs::Permissions::from_mode(0o4755)).unwrap();
+    scene.back_up();
+    scene
+}
+
+fn target(scene: &Scene, ask: Ask) -> String {
+    if ask.upwards {
+        scene.sandbox.home.path().to_str().unwrap().to_owned()
+    } else {
+        scene.text(place(scene))
+    }
+}
+
+fn write_plan(scene: &Scene, ask: Ask, more: &str) {
+    let (from, exclude) = (scene.text("source"), Vec::from_iter(ask.exclude));
+    let files = format!("kind = 'files'\nfrom = '{from}'\ndelete = {}\nexclude = {exclude:?}\n", ask.delete);
+    scene.write_plan(&target(scene, ask), &(files + more));
+}
+
+fn enter(scene: &Scene, entrance: Entrance, ask: Ask) -> Run {
+    let (source, target) = (scene.text("source"), target(scene, ask));
+    let trusted = Vec::from_iter(ask.trusted.then_some("--trusted"));
+    match entrance {
+        Command => {
+            let what = format!("latest:{source}");
+            let mut words = [&["restore", &what, "--target", &target], &trusted[..]].concat();
+            words.extend(ask.delete.then_some("--delete"));
+            words.extend(ask.exclude.into_iter().flat_map(|pattern| ["--exclude", pattern]));
+            scene.run(&words)
+        }
+        PlanFile => scene.confirmed(&["plan", "apply", "plan.toml"], &trusted),
+        BuiltPlan => scene.confirmed(&["plan", "apply", "built.plan"], &trusted),
+        Runbook => scene.run_step(&format!(
+            "kind = 'restore'\npath = '{source}'\ntarget = '{target}'\ndelete = {}\ntrusted = {}\n",
+            ask.delete, ask.trusted
+        )),
+        Rescue => scene.confirmed(&["rescue", "--target", &scene.text("root")], &trusted),
+        Drill => {
+            fs::create_dir_all(scene.path("root")).unwrap();
+            scene.run(&[&["drill", "--dir", &scene.text("root")], &trusted[..]].concat())
+        }
+    }
+}
+
+fn contents(files: &[PathBuf]) -> BTreeMap<&PathBuf, Option<Vec<u8>>> {
+    files.iter().map(|file| (file, fs::read(file).ok())).collect()
+}
+
+fn mode_of_tool(scene: &Scene) -> Option<u32> {
+    fs::metadata(place(scene).join("tool")).ok().map(|stat| stat.permissions().mode() & 0o7777)
+}
+
+/// What is wrong with the outcome of `case` at `entrance`, if anything.
+fn fault(case: &Case, entrance: Entrance) -> Option<String> {
+    let scene = scene(case.saved);
+    write_plan(&scene, case.ask, "");
+    if entrance == BuiltPlan {
+        scene.ok(&["plan", "build", "plan.toml", "--output", "built.plan"]);
+    }
+    let precious = (case.arm)(&scene);
+    let before = contents(&precious);
+    let run = enter(&scene, entrance, case.ask);
+    let told = scene.told(&run, entrance);
+    // A runbook goes on after a partial restore, and lists the step among its gaps.
+    let is_gap = entrance == Runbook && told.contains("fell short");
+    let checks = [
+        (contents(&precious) == before, "protected files have changed"),
+        ((run.status == Some(0) && !is_gap) == case.succeeds, "the status is wrong"),
+        (run.status != Some(4), "it reports damage"),
+        (is_gap || told.contains(case.says), "the reason is not given"),
+        // A drill removes what it has restored.
+        (entrance == Drill || mode_of_tool(&scene) == case.tool, "the setuid file is wrong"),
+    ];
+    let (_, what) = checks.into_iter().find(|(holds, _)| !holds)?;
+    Some(format!("{} at {entrance:?}: {what}: {:?}\n{told}", case.name, run.status))
+}
+
+#[test]
+fn every_guard_of_a_restore_holds_at_every_entrance() {
+    let faults: Vec<String> = std::thread::scope(|scope| {
+        let of_case = |case: &Case| Vec::from_iter(case.entrances.iter().filter_map(|way| fault(case, *way)));
+        let threads: Vec<_> = CASES.iter().map(|case| scope.spawn(move || of_case(case))).collect();
+        threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect()
+    });
+    assert!(faults.is_empty(), "{}", faults.join("\n\n"));
+}
+
+#[test]
+fn what_a_plan_says_about_setuid_files_comes_before_the_key() {
+    let (known, removed) = (scene(&[]), scene(&[]));
+    removed.remove_key();
+    for (scene, keys, mode) in [
+        (&known, "allow_setuid = false", 0o755),
+        (&known, "untrusted = true", 0o755),
+        (&known, "allow_devices = false", 0o4755),
+        (&removed, "allow_setuid = true\nallow_devices = true", 0o4755),
+        (&removed, "allow_setuid = true\nuntrusted = true", 0o755),
+    ] {
+        write_plan(scene, PLAIN, keys);
+        let run = enter(scene, PlanFile, PLAIN);
+        assert_eq!((run.status, mode_of_tool(scene)), (Some(0), Some(mode)), "{keys}: {run:?}");
+        fs::remove_dir_all(scene.path("root")).unwrap();
+    }
+}
+
+#[test]
+fn neither_a_link_nor_a_detour_leads_a_restore_into_the_repository() {
+    let scene = scene(&["config"]);
+    let (repository, source) = (files_below(&scene.path("repo")), scene.text("source"));
+    let before = contents(&repository);
+    let run = scene.run(&["restore", &format!("latest:{source}"), "--target", "missing/../repo"]);
+    assert_eq!(run.status, Some(2), "{run:?}");
+    move_in(&scene, &["repo"]);
+    // A restore follows the links on the way to a source.
+    fs::rename(place(&scene).join("held"), scene.path("root/held")).unwrap();
+    fs::remove_dir(place(&scene)).unwrap();
+    fs::remove_file(scene.path("repo")).unwrap();
+    symlink(scene.path("root/held/repo"), scene.path("repo")).unwrap();
+    symlink("/held/repo", place(&scene)).unwrap();
+    let run = scene.run(&["restore", "latest", "--target", "root"]);
+    assert!(run.status == Some(3) && run.stderr.contains("a link into a repository"), "{run:?}");
+    assert!(contents(&repository) == before);
+}
