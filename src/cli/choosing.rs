@@ -51,12 +51,11 @@ pub struct FilterArgs {
 impl FilterArgs {
     /// The filter as typed, with absolute paths.
     pub fn filter(&self) -> Filter {
-        let paths = self.path.iter().map(|path| absolute(path).to_string_lossy().into_owned());
         Filter {
             hosts: self.host.clone(),
             jobs: self.job.clone(),
             tags: self.tag.clone(),
-            paths: paths.collect(),
+            paths: self.path.iter().map(absolute).collect(),
             dump: None,
             machine: None,
         }

@@ -181,7 +181,7 @@ impl From<&PlanError> for Failure {
             PlanError::Changed { .. } => {
                 failure.hint("build the plan again, or add --accept-changes if you know the reason")
             }
-            PlanError::Unconfirmed { disk } => failure.hint(match disk.strip_prefix("the image ") {
+            PlanError::Unconfirmed { disk, image } => failure.hint(match image {
                 Some(path) => format!("to allow it, add --confirm {path}, or apply the plan on a terminal"),
                 None => format!(
                     "look at {disk} with lsblk; if it is the right one, add --confirm with its serial number \

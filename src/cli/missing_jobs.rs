@@ -11,8 +11,7 @@ use crate::repo::choose::SnapshotList;
 use crate::repo::layout::host_for_key;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
-use crate::rescue::record::{Rehearsal, Verdict};
-use crate::rescue::whole::FILES;
+use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Verdict};
 use crate::runbook::library;
 use crate::text::escape;
 
@@ -43,11 +42,13 @@ pub fn missing(
             };
             let is_its = |one: &Snapshot| host_for_key(&one.host) == host_for_key(&host) || is_shared(one);
             if !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(job) && is_its(one)) {
-                let why = match &settings.repository {
-                    Some(other) => format!("no backup is here; its configuration sends it to {other}"),
-                    None => NO_BACKUP.to_owned(),
+                let (why, problem) = match &settings.repository {
+                    Some(other) => {
+                        (format!("no backup is here; its configuration sends it to {other}"), Problem::Other)
+                    }
+                    None => (NO_BACKUP.to_owned(), Problem::NoBackup),
                 };
-                missing.push((host.clone(), lacking(&host, job, &why)));
+                missing.push((host.clone(), lacking(&host, job, &why, problem)));
             }
         }
     }
@@ -65,7 +66,7 @@ pub fn undrilled(
     if settings.job.is_empty() {
         let mut missing = missing(context, repository, snapshot_list, None)?;
         // A job that names a repository may be in another one, which has its own drill.
-        missing.retain(|(_, job)| job.findings.iter().all(|finding| finding.why == NO_BACKUP));
+        missing.retain(|(_, job)| job.findings.iter().all(|finding| finding.problem == Problem::NoBackup));
         return Ok(missing);
     }
     let mut missing = Vec::new();
@@ -75,7 +76,7 @@ pub fn undrilled(
         if is_here && !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(name)) {
             let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;
             let why = format!("{NO_BACKUP}; run `lifeboat backup {}`", escape::shell(name));
-            missing.push((host.clone(), lacking(&host, name, &why)));
+            missing.push((host.clone(), lacking(&host, name, &why, Problem::NoBackup)));
         }
     }
     Ok(missing)
@@ -107,10 +108,10 @@ fn warn(context: &Context, publisher: &str, why: &str) {
     context.output.warn(&escape::text(&text));
 }
 
-fn lacking(host: &str, job: &str, why: &str) -> Rehearsal {
+fn lacking(host: &str, job: &str, why: &str, problem: Problem) -> Rehearsal {
     let name = format!("{host}/{job}");
     let mut rehearsal = Rehearsal { name: name.clone(), job: Some(job.to_owned()), ..Rehearsal::default() };
     rehearsal.not_compared.push("a job without a backup".into());
-    rehearsal.find(Verdict::Partial, FILES, name, why);
+    rehearsal.add(Finding::new(Verdict::Partial, FILES, name, why).because(problem));
     rehearsal
 }

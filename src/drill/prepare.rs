@@ -1,18 +1,20 @@
 //! Prepares a rehearsal: a restore plan for the sandbox, from a snapshot or a plan file. It writes nothing.
 
+use std::slice;
+
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::drill::error::DrillError;
 use crate::plan::artefact::Plan;
 use crate::plan::build;
 use crate::plan::error::PlanError;
-use crate::plan::file::check::check;
-use crate::plan::file::model::{PlanFile, TargetKind};
+use crate::plan::file::model::{Component, PlanFile, TargetKind};
 use crate::repo::attachment::KIND_DATABASE;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::visible;
-use crate::rescue::context::Context;
-use crate::rescue::record::{Rehearsal, Tested, Verdict};
-use crate::rescue::whole::{DATABASE, FILES, database_of, note_incomplete, of_nothing, plan_text};
+use crate::rescue::context::{Context, root_of};
+use crate::rescue::error::RescueError;
+use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Tested, Verdict};
+use crate::rescue::whole::{Components, note_incomplete, of_nothing};
 use crate::restore::options::Sample;
 use crate::sys::process;
 
@@ -46,63 +48,41 @@ pub fn of_snapshot(
     snapshot: &Snapshot,
     number: usize,
 ) -> Result<Prepared, DrillError> {
-    let (text, _) = plan_text(snapshot);
     let mut rehearsal = of_nothing(snapshot);
     note_gaps(snapshot, &mut rehearsal);
     for one in snapshot.attachments.iter().filter(|one| one.kind != KIND_DATABASE) {
         let what = format!("{} {}: it is kept for a rebuild, and was not applied", one.kind, one.name);
         rehearsal.not_compared.push(what);
     }
-    let Some(text) = text else { return Ok(Prepared { rehearsal, plan: None }) };
-    let mut file = check(&text).map_err(|mistakes| {
-        let first = mistakes.first().map(|mistake| mistake.message.clone()).unwrap_or_default();
-        DrillError::Unfit(format!("no plan can be made for snapshot {}: {first}", snapshot.id.short()))
-    })?;
-    file.component.values_mut().for_each(|component| component.sample = sample(context, snapshot));
-    let dump_of = |component: &str| {
-        let number: usize = component.strip_prefix(DATABASE)?.parse().ok()?;
-        snapshot.attachments.get(number)
-    };
-    if !process::is_root() {
-        file.component.retain(|component, _| {
-            let dump = dump_of(component);
-            dump.iter().for_each(|dump| leave_out(&mut rehearsal, &dump.name, "loading it here needs root"));
-            dump.is_none()
-        });
-    }
-    // Dumps that cannot be loaded here are left out, and the others are still tested.
-    while !file.component.is_empty() {
-        match built(context, file.clone(), &text, number) {
-            Err(PlanError::Component { component, why }) if dump_of(&component).is_some() => {
-                file.component.remove(&component);
-                let name = dump_of(&component).map(|dump| dump.name.as_str()).unwrap_or_default();
-                leave_out(&mut rehearsal, name, &why);
-            }
-            Err(error) if error.kind() == ErrorKind::Interrupted => return Err(error.into()),
-            Err(error) => {
-                let is_damage = error.kind() == ErrorKind::Damage;
-                let verdict = if is_damage { Verdict::Damage } else { Verdict::Partial };
-                rehearsal.find(verdict, FILES, rehearsal.name.clone(), chain(&error));
-                break;
-            }
-            Ok(plan) => return Ok(Prepared { rehearsal, plan: Some(plan) }),
+    let mut file = PlanFile::new("drill", TargetKind::Sandbox, Some(place(context, number)?));
+    let Components { files, dumps } = Components::of(snapshot, "");
+    let sample = sample(context, snapshot);
+    file.component.extend(files.map(|(name, files)| (name, Component { sample, ..files })));
+    for (name, load, dump) in dumps {
+        if process::is_root() {
+            file.component.insert(name, load);
+        } else {
+            rehearsal.leave_out(&dump.name, "loading it here needs root", Problem::Other);
         }
     }
-    Ok(Prepared { rehearsal, plan: None })
+    let plan = match context.plan_possible(file, slice::from_mut(&mut rehearsal)) {
+        Ok(plan) => plan,
+        Err(error) if error.kind() == ErrorKind::Interrupted => return Err(error.into()),
+        Err(error) => {
+            let verdict = if error.kind() == ErrorKind::Damage { Verdict::Damage } else { Verdict::Partial };
+            rehearsal.find(verdict, FILES, rehearsal.name.clone(), chain(&error));
+            None
+        }
+    };
+    Ok(Prepared { rehearsal, plan })
 }
 
 /// Records the sources and attachments that the backup failed to store, which no comparison would notice.
 pub fn note_gaps(snapshot: &Snapshot, rehearsal: &mut Rehearsal) {
-    for source in &snapshot.missing {
-        rehearsal.find(Verdict::Partial, FILES, source, "the backup could not reach this source");
+    for source in snapshot.missing_paths() {
+        rehearsal.add(Finding::of_path(Verdict::Partial, &source, "the backup could not reach this source"));
     }
     snapshot.attachments.iter().for_each(|one| note_incomplete(one, rehearsal));
-}
-
-fn leave_out(rehearsal: &mut Rehearsal, dump: &str, why: &str) {
-    let check = format!("database {dump}");
-    rehearsal.not_compared.push(check.clone());
-    rehearsal.find(Verdict::Partial, &check, dump, why);
 }
 
 /// Prepares the rehearsal of a user-written plan file; `source` is its text.
@@ -120,7 +100,9 @@ pub fn of_plan(
     }
     file.component.values_mut().for_each(|component| component.sample = context.sample);
     let name = file.name.clone();
-    let plan = built(context, file, source, number)?;
+    file.target.root = Some(place(context, number)?);
+    (file.target.image, file.target.size, file.target.keep) = (None, None, false);
+    let plan = context.plan(&file, source)?;
     let mut rehearsal = Rehearsal { name, plan: build::hash(source), ..Rehearsal::default() };
     let repository = context.indexed.repository();
     for pinned in &plan.content.snapshots {
@@ -128,7 +110,9 @@ pub fn of_plan(
         let found = visible::find(repository.client(), repository.keyring(), &pinned.id.to_string());
         let steps = plan.content.steps.iter().filter(|step| step.snapshot == pinned.id);
         for one in found.map_err(PlanError::Snapshot)?.attachments {
-            if one.kind == KIND_DATABASE && steps.clone().any(|step| database_of(step) == Some(&one.name)) {
+            if one.kind == KIND_DATABASE
+                && steps.clone().any(|step| step.dump().is_some_and(|dump| dump.name == one.name))
+            {
                 note_incomplete(&one, &mut rehearsal);
             }
         }
@@ -144,9 +128,7 @@ fn sample(context: &Context<'_>, snapshot: &Snapshot) -> Option<Sample> {
     context.sample.map(|sample| Sample { per_million: sample.per_million.max(least), ..sample })
 }
 
-fn built(context: &Context<'_>, mut file: PlanFile, source: &str, number: usize) -> Result<Plan, PlanError> {
-    let root = context.scratch.join(number.to_string());
-    file.target.root = Some(root.display().to_string());
-    (file.target.image, file.target.size, file.target.keep) = (None, None, false);
-    context.plan(&file, source)
+/// The directory of the sandbox for the rehearsal with this `number`.
+fn place(context: &Context<'_>, number: usize) -> Result<String, RescueError> {
+    root_of(&context.scratch.join(number.to_string()))
 }

@@ -13,8 +13,7 @@ use crate::plan::artefact::{Plan, Work};
 use crate::rescue::context::Context;
 use crate::rescue::error::RescueError;
 use crate::rescue::judge::{NEVER_COMPARED, age, applied, examine, judge};
-use crate::rescue::record::{Rehearsal, Verdict};
-use crate::rescue::whole::FILES;
+use crate::rescue::record::{FILES, Rehearsal, Verdict};
 use crate::sys::process;
 
 /// Runs the rehearsal; an error ends the whole drill. Also returns whether all its processes have ended.

@@ -6,13 +6,10 @@ use std::fmt::Write as _;
 
 use crate::base::time::Timestamp;
 use crate::drill::record::Drill;
-use crate::rescue::record::{MATCHES, Rehearsal, Verdict};
+use crate::rescue::record::{Rehearsal, Verdict};
 use crate::text::format::{self, count, counted};
 use crate::text::html::escape;
 use crate::text::report::{Body, Report};
-
-/// Maximum number of exclude patterns listed in the summary.
-const PATTERNS_NAMED_MAX: usize = 5;
 
 /// Requirements of standards, each with the parts of the report that satisfy it.
 const REQUIREMENTS: [[&str; 3]; 4] = [
@@ -62,7 +59,8 @@ pub fn summary(drill: &Drill) -> String {
         0 => format!("{jobs} restored, and everything compared matches"),
         count => format!("NOT everything was restored: {count} of {jobs} failed: {}", short.join(", ")),
     };
-    let kept: BTreeSet<&str> = all.iter().flat_map(|one| &one.not_restored).map(String::as_str).collect();
+    let kept: BTreeSet<String> =
+        all.iter().flat_map(|one| &one.not_restored).map(ToString::to_string).collect();
     let kept = match Vec::from_iter(kept).join(", ") {
         paths if paths.is_empty() => paths,
         paths => format!(" NOT restored, because the installed system keeps its own: {paths}."),
@@ -85,15 +83,13 @@ pub fn summary(drill: &Drill) -> String {
 
 /// Everything that was not compared, deduplicated and with long pattern lists abbreviated.
 fn not_compared(all: &[Rehearsal]) -> String {
-    let mut seen: Vec<String> = Vec::new();
-    for what in all.iter().flat_map(|one| &one.not_compared) {
-        let patterns = what.strip_prefix(MATCHES).map_or(0, |patterns| patterns.split(' ').count());
-        let what = match patterns {
-            0..=PATTERNS_NAMED_MAX => what.clone(),
-            count => format!("{MATCHES}{count} patterns, which the report lists"),
-        };
-        if !seen.contains(&what) {
-            seen.push(what);
+    let mut seen: Vec<&str> = Vec::new();
+    for one in all {
+        for what in &one.not_compared {
+            let what = one.abridged.get(what).unwrap_or(what).as_str();
+            if !seen.contains(&what) {
+                seen.push(what);
+            }
         }
     }
     seen.join("; ")

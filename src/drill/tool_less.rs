@@ -11,7 +11,7 @@ use crate::repo::snapshot::Snapshot;
 use crate::rescue::compare::{Part, compare};
 use crate::rescue::context::Context;
 use crate::rescue::judge::{NEVER_COMPARED, age, note};
-use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::record::{FILES, Rehearsal, Verdict};
 use crate::rescue::whole::of_nothing;
 use crate::restore::options::{OwnerMode, OwnerPolicy};
 use crate::restore::owners::Resolver;
@@ -67,7 +67,7 @@ pub fn rehearse(
         rehearsal.compare_seconds = begun.elapsed().as_secs_f64();
     }
     if !finished.is_success() && rehearsal.findings.is_empty() {
-        rehearsal.find(Verdict::Partial, "files", "restore.py", finished.describe());
+        rehearsal.find(Verdict::Partial, FILES, "restore.py", finished.describe());
     }
     note_gaps(snapshot, &mut rehearsal);
     for dump in &snapshot.attachments {

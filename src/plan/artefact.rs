@@ -17,8 +17,10 @@ use crate::plan::file::model::{OnFailure, TargetKind};
 use crate::plan::forecast::{Forecast, Objective, State, Verdict};
 use crate::plan::probe::Verify;
 use crate::restore::options::Sample;
+use crate::sys::exact_path::ExactPath;
 use crate::sys::file::{atomic_write, read_bounded};
 use crate::system::action::{Action, CommandLine, DiskIdentity, Operation, Stdin, TargetDisk};
+use crate::system::database::task::{DumpTask, Task};
 
 pub const SCHEMA: &str = "lifeboat.plan/1";
 const PLAN_MAX_BYTES: u64 = 256 << 20;
@@ -156,11 +158,11 @@ pub enum Work {
 #[serde(deny_unknown_fields)]
 pub struct Files {
     /// The snapshot directory to restore to `to`; `None` if files keep their original paths.
-    pub from: Option<String>,
+    pub from: Option<ExactPath>,
     /// The directory below the target's root; `/` for the root itself.
     pub to: String,
     /// Restore only these snapshot paths; empty means everything.
-    pub paths: Vec<String>,
+    pub paths: Vec<ExactPath>,
     /// Restore only files that match these gitignore patterns; empty means everything.
     pub include: Vec<String>,
     /// Skip files that match these gitignore patterns.
@@ -185,7 +187,7 @@ pub struct Files {
     pub sample: Option<Sample>,
     /// The first 1,000 existing files that differed at build time and will be overwritten.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub overwritten: Vec<String>,
+    pub overwritten: Vec<ExactPath>,
     pub amount: Amount,
     pub packs: Vec<PackUse>,
 }
@@ -291,12 +293,17 @@ impl Plan {
     pub fn read(path: &Path) -> Result<Self, PlanError> {
         let bytes = read_bounded(path, PLAN_MAX_BYTES).map_err(PlanError::Read)?;
         let broken = |why: String| PlanError::Broken { path: path.to_owned(), why };
-        let plan: Self = serde_json::from_slice(&bytes).map_err(|error| broken(error.to_string()))?;
+        let mut plan: Self = serde_json::from_slice(&bytes).map_err(|error| broken(error.to_string()))?;
         if plan.schema != SCHEMA {
             return Err(broken(format!("its schema is {:?}, not {SCHEMA}", plan.schema)));
         }
         if id_of(&plan.content)? != plan.id {
             return Err(broken("it was changed after it was built".into()));
+        }
+        for step in &mut plan.content.steps {
+            if let Work::Action(action) = &mut step.work {
+                action.dump = DumpTask::of_stored(&action.id);
+            }
         }
         Ok(plan)
     }
@@ -334,12 +341,23 @@ impl Step {
     }
 
     /// The existing files that this step overwrites: the first 1,000, plus all databases.
-    pub fn overwritten(&self) -> &[String] {
+    pub fn overwritten(&self) -> Vec<ExactPath> {
         match &self.work {
-            Work::Files(files) => &files.overwritten,
-            Work::Action(action) if self.amount().replaced > 0 => action.writes.as_slice(),
-            _ => &[],
+            Work::Files(files) => files.overwritten.clone(),
+            Work::Action(action) if self.amount().replaced > 0 => {
+                action.writes.iter().map(|path| ExactPath(path.into())).collect()
+            }
+            _ => Vec::new(),
         }
+    }
+
+    /// The dump that this step works on, and what it does with it.
+    pub fn dump(&self) -> Option<&DumpTask> {
+        if let Work::Action(action) = &self.work { action.dump.as_ref() } else { None }
+    }
+
+    pub fn does(&self, task: &Task) -> bool {
+        self.dump().is_some_and(|dump| dump.task == *task)
     }
 
     /// The snapshot files that this step's commands read.

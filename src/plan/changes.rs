@@ -62,7 +62,7 @@ pub fn changes(plan: &Plan) -> Vec<String> {
 pub fn overwritten(plan: &Plan) -> Option<String> {
     let steps = &plan.content.steps;
     let all: u64 = steps.iter().map(|step| step.amount().replaced).sum();
-    let named: Vec<&str> = steps.iter().flat_map(Step::overwritten).map(String::as_str).collect();
+    let named: Vec<String> = steps.iter().flat_map(Step::overwritten).map(|path| path.to_string()).collect();
     let shown = &named[..named.len().min(NAMED_MAX)];
     match all - shown.len() as u64 {
         _ if all == 0 => None,

@@ -13,6 +13,7 @@ use crate::store::error::StoreError;
 use crate::sys::error::{SysError, show_path};
 use crate::sys::journal::JournalError;
 use crate::sys::lock::LockError;
+use crate::system::database::task::Cause;
 use crate::text::format::counted;
 
 #[derive(Debug, thiserror::Error)]
@@ -56,7 +57,7 @@ pub enum PlanError {
     #[error("refusing to overwrite {disk}: {why}")]
     Refused { disk: String, why: String },
     #[error("nobody has confirmed that {disk} may be overwritten")]
-    Unconfirmed { disk: String },
+    Unconfirmed { disk: String, image: Option<String> },
     #[error("nobody has confirmed that the running system of {machine} may be changed")]
     UnconfirmedSystem { machine: String },
     #[error("the sandbox {what}")]
@@ -108,6 +109,7 @@ pub enum StepError {
         why: String,
         /// Whether the failure needs user intervention.
         needs_person: bool,
+        cause: Option<Cause>,
     },
     Interrupted,
 }
@@ -120,11 +122,11 @@ impl<E: std::error::Error> From<E> for StepError {
 
 impl StepError {
     pub fn failed(why: String) -> Self {
-        StepError::Failed { why, needs_person: false }
+        StepError::Failed { why, needs_person: false, cause: None }
     }
 
     /// An error for a step that is waiting for the user; `why` says what they must do.
     pub fn waiting(why: String) -> Self {
-        StepError::Failed { why, needs_person: true }
+        StepError::Failed { why, needs_person: true, cause: None }
     }
 }

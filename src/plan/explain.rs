@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::plan::artefact::{Files, Part, Plan, Step, Work};
 use crate::plan::file::model::TargetKind;
-use crate::plan::files::directory;
+use crate::plan::files::{directory, listed};
 use crate::plan::forecast::{Estimate, Forecast, Objective, Space, State, Verdict};
 use crate::plan::probe::Probe;
 use crate::system::action::{Action, Check, Fallback, Operation, Place};
@@ -221,15 +221,16 @@ pub fn lines(step: &Step, root: &str) -> Vec<String> {
 
 fn files_lines(files: &Files, root: &str) -> Vec<String> {
     let amount = files.amount;
-    let from = files.from.as_deref().unwrap_or("/");
+    let from = files.from.as_ref().map_or("/".to_owned(), ToString::to_string);
     let mut lines = vec![format!("restore {from} to {}", directory(root, files).display())];
-    lines.extend(files.paths.iter().chain(&files.include).map(|only| format!("only {only}")));
+    lines.extend(files.paths.iter().map(|only| format!("only {only}")));
+    lines.extend(files.include.iter().map(|only| format!("only {only}")));
     lines.extend(files.exclude.iter().map(|pattern| format!("without {pattern}")));
     if files.delete {
         lines.push("delete whatever the snapshot does not have".into());
     }
     if !files.overwritten.is_empty() {
-        lines.push(format!("OVERWRITES {}", files.overwritten.join(" ")));
+        lines.push(format!("OVERWRITES {}", listed(&files.overwritten)));
     }
     lines.push(format!(
         "{}, {}; fetches {} in {} from {}",

@@ -1,8 +1,6 @@
 //! Turns the `files` steps of a plan into restores.
 
-use std::ffi::OsStr;
 use std::io::ErrorKind;
-use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::base::limits;
@@ -17,6 +15,7 @@ use crate::restore::owners::has_accounts;
 use crate::restore::plan::RestorePlan;
 use crate::restore::source::{Origin, Source};
 use crate::sys::error::SysResult;
+use crate::sys::exact_path::{ExactPath, bytes_of, path_of};
 use crate::sys::rooted::Rooted;
 use crate::sys::target::Target;
 use crate::system::rebuild::bare_metal::NEVER_RESTORED;
@@ -36,9 +35,15 @@ pub fn directory(root: &str, files: &Files) -> PathBuf {
 }
 
 /// Converts `path`, absolute within `root`, to a path on this machine.
-pub fn below(root: &str, path: &str) -> PathBuf {
-    let names = path.split('/').filter(|name| !name.is_empty() && *name != ".");
-    Path::new(root).join(names.collect::<Vec<_>>().join("/"))
+pub fn below(root: &str, path: impl AsRef<Path>) -> PathBuf {
+    let names = bytes_of(path.as_ref()).split(|byte| *byte == b'/');
+    let names: Vec<&[u8]> = names.filter(|name| !name.is_empty() && *name != b".").collect();
+    Path::new(root).join(path_of(names.join(&b'/')))
+}
+
+/// `paths` on one line, for a message.
+pub fn listed(paths: &[ExactPath]) -> String {
+    paths.iter().map(ToString::to_string).collect::<Vec<_>>().join(" ")
 }
 
 /// False if the file system at `root`, or the isolation of this process, does not allow device nodes.
@@ -63,8 +68,8 @@ pub fn options(
 ) -> RestoreOptions {
     let options = RestoreOptions {
         selection: Selection {
-            subpath: files.from.as_ref().map(|path| path.clone().into_bytes()),
-            paths: files.paths.iter().map(|path| path.clone().into_bytes()).collect(),
+            subpath: files.from.as_ref().map(|path| bytes_of(path).to_vec()),
+            paths: files.paths.iter().map(|path| bytes_of(path).to_vec()).collect(),
             include: files.include.clone(),
             exclude: files.exclude.clone(),
             sample: files.sample,
@@ -143,13 +148,10 @@ fn numbered(line: &str) -> Option<(String, String)> {
 }
 
 /// The files that `plan` overwrites: the first `OVERWRITTEN_NAMED_MAX`, plus all databases.
-pub fn overwritten(plan: &RestorePlan, target: &Path) -> Vec<String> {
-    let below = |path: Vec<u8>| {
-        let path = target.join(OsStr::from_bytes(path.strip_prefix(b"/").unwrap_or(&path)));
-        path.to_string_lossy().into_owned()
-    };
+pub fn overwritten(plan: &RestorePlan, target: &Path) -> Vec<ExactPath> {
+    let below = |path: Vec<u8>| ExactPath(target.join(path_of(path.strip_prefix(b"/").unwrap_or(&path))));
     let paths = plan.overwritten().map(below).enumerate();
-    let named = paths.filter(|(at, path)| *at < OVERWRITTEN_NAMED_MAX || is_database(path.as_ref()));
+    let named = paths.filter(|(at, path)| *at < OVERWRITTEN_NAMED_MAX || is_database(path));
     named.map(|(_, path)| path).collect()
 }
 

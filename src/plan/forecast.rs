@@ -1,6 +1,7 @@
 //! The forecast for a plan: times, objectives, free space, packs to warm up. `build` computes it.
 
 use std::collections::BTreeMap;
+use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
@@ -121,7 +122,7 @@ impl Space {
 }
 
 /// A path that is damaged in a snapshot.
-pub type Lost = (SnapshotId, String);
+pub type Lost = (SnapshotId, PathBuf);
 
 /// A pack in cold storage.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

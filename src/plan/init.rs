@@ -2,11 +2,13 @@
 
 pub mod databases;
 
-use crate::plan::file::model::TargetKind;
-use crate::plan::file::schema::SCHEMA;
+use crate::plan::file::model::{Component, DiskFile, DiskName, PlanFile, TargetKind, VerifyFile};
+use crate::plan::file::render::{Layout, Table, quoted, render};
 use crate::repo::snapshot::Snapshot;
+use crate::sys::exact_path::ExactPath;
+use crate::system::action::DiskIdentity;
 use crate::system::model::SystemState;
-use crate::system::model::storage::{Device, DeviceKind, Disk};
+use crate::system::model::storage::DeviceKind;
 use crate::system::rebuild::bare_metal::NEVER_RESTORED;
 
 /// Files that belong to the running machine or its packages, and must not be overwritten.
@@ -56,131 +58,136 @@ pub struct Context<'a> {
     pub state: Option<&'a SystemState>,
 }
 
-pub fn write(context: &Context<'_>) -> String {
-    [
-        head(context),
-        target(context),
-        machine(context),
-        files(context),
-        databases::write(context),
-        EXAMPLE.to_owned(),
-    ]
-    .concat()
+const HELP: &str = "Every key is described in lifeboat-plan-file(5). Change what does not fit, then:
+  lifeboat plan build THIS-FILE      resolve it, and see how long it will take
+  lifeboat plan apply PLAN --dry-run see every command
+  lifeboat plan apply PLAN           do it";
+
+const OPTIONAL: &str = r#"rto = "4h"         # how long the whole may take
+rpo = "1d"         # how old the snapshot may be
+parallel = 2       # steps at once
+protect = ["serial:S3Z9NX0M"]   # disks that are never written to"#;
+
+const EXAMPLE: &str = r#"[component.app]
+kind = "command"
+needs = ["files"]
+run = ["systemctl", "start", "app"]
+repeat = true        # it does no harm to run it twice
+
+[[component.app.verify]]
+kind = "http"
+url = "http://127.0.0.1:8080/health"
+within = "1m""#;
+
+/// A plan file in the making, with its comments.
+struct Draft {
+    file: PlanFile,
+    layout: Layout,
 }
 
-const EXAMPLE: &str = r#"# [component.app]
-# kind = "command"
-# needs = ["files"]
-# run = ["systemctl", "start", "app"]
-# repeat = true        # it does no harm to run it twice
-#
-# [[component.app.verify]]
-# kind = "http"
-# url = "http://127.0.0.1:8080/health"
-# within = "1m"
-"#;
+impl Draft {
+    /// Adds a component after the others, and returns its table.
+    fn add(&mut self, name: &str, component: Component) -> Table {
+        self.file.component.insert(name.to_owned(), component);
+        self.layout.order.push(name.to_owned());
+        Table::Component(name.to_owned())
+    }
 
-fn head(context: &Context<'_>) -> String {
-    let Context { name, named, snapshot, .. } = context;
-    format!(
-        r#"# A restore plan, made from snapshot {id} of {host}.
-# Every key is described in lifeboat-plan-file(5). Change what does not fit, then:
-#   lifeboat plan build THIS-FILE      resolve it, and see how long it will take
-#   lifeboat plan apply PLAN --dry-run see every command
-#   lifeboat plan apply PLAN           do it
+    fn beside(&mut self, table: &Table, key: &'static str, comment: &str) {
+        self.layout.beside.insert((table.clone(), key), comment.to_owned());
+    }
 
-schema = {SCHEMA:?}
-name = {name:?}
-snapshot = {named:?}      # a prefix of an id pins one for good
-# rto = "4h"         # how long the whole may take
-# rpo = "1d"         # how old the snapshot may be
-# parallel = 2       # steps at once
-# protect = ["serial:S3Z9NX0M"]   # disks that are never written to
-
-"#,
-        id = snapshot.id.short(),
-        host = snapshot.host,
-    )
-}
-
-fn target(context: &Context<'_>) -> String {
-    match context.kind {
-        TargetKind::Sandbox => format!(
-            r#"[target]
-kind = "sandbox"    # a separate place without network access, removed at the end
-root = "/var/tmp/lifeboat-{name}"
-# image = "/var/tmp/lifeboat-{name}.img"   # in a file system of its own
-# size = "20G"
-# keep = true        # keep it at the end
-
-"#,
-            name = context.name
-        ),
-        TargetKind::RunningSystem => r#"[target]
-kind = "running-system" # onto the running system
-# root = "/mnt/new" # or onto the system below this directory
-
-"#
-        .to_owned(),
-        TargetKind::BareMetal => r#"[target]
-kind = "bare-metal" # onto empty disks, from a rescue system
-root = "/mnt/lifeboat"
-
-"#
-        .to_owned(),
+    fn below(&mut self, table: &Table, comment: &str) {
+        self.layout.below.entry(table.clone()).or_default().extend([comment, "\n"]);
     }
 }
 
-/// The components that rebuild the machine itself, if its state is known.
-fn machine(context: &Context<'_>) -> String {
-    let Some(state) = context.state else { return String::new() };
-    if context.kind == TargetKind::BareMetal {
-        disks(state)
-            + &component("disks", None, "partitions, arrays, LUKS, LVM")
-            + &component("file-systems", Some("disks"), "with their UUIDs, mounted below the root")
-            + &component(
-                "boot",
-                Some("files"),
-                "what differs on this hardware, initial RAM disk, boot loader",
-            )
+pub fn write(context: &Context<'_>) -> String {
+    let Context { name, named, snapshot, kind, .. } = *context;
+    let (id, host) = (snapshot.id.short(), &snapshot.host);
+    let head = format!("A restore plan, made from snapshot {id} of {host}.\n{HELP}");
+    let mut draft = Draft {
+        file: PlanFile { snapshot: Some(named.to_owned()), ..PlanFile::new(name, kind, None) },
+        layout: Layout { head, tail: EXAMPLE.to_owned(), ..Layout::default() },
+    };
+    draft.beside(&Table::Top, "snapshot", "a prefix of an id pins one for good");
+    draft.below(&Table::Top, OPTIONAL);
+    target(context, &mut draft);
+    machine(context, &mut draft);
+    if !databases::are_all(context) {
+        files(context, &mut draft);
+    }
+    databases::add(context, &mut draft);
+    render(&draft.file, &draft.layout)
+}
+
+fn target(context: &Context<'_>, draft: &mut Draft) {
+    let what = match context.kind {
+        TargetKind::Sandbox => {
+            let root = format!("/var/tmp/lifeboat-{}", context.name);
+            let image = quoted(&format!("{root}.img"));
+            draft.below(&Table::Target, &format!("image = {image}   # in a file system of its own"));
+            draft.below(&Table::Target, "size = \"20G\"\nkeep = true        # keep it at the end");
+            draft.file.target.root = Some(root);
+            "a separate place without network access, removed at the end"
+        }
+        TargetKind::RunningSystem => {
+            draft.below(&Table::Target, "root = \"/mnt/new\" # or onto the system below this directory");
+            "onto the running system"
+        }
+        TargetKind::BareMetal => {
+            draft.file.target.root = Some("/mnt/lifeboat".into());
+            "onto empty disks, from a rescue system"
+        }
+    };
+    draft.beside(&Table::Target, "kind", what);
+}
+
+/// Adds the components that rebuild the machine itself, if its state is known.
+fn machine(context: &Context<'_>, draft: &mut Draft) {
+    let Some(state) = context.state else { return };
+    let components = if context.kind == TargetKind::BareMetal {
+        disks(state, draft);
+        [
+            ("disks", None, "partitions, arrays, LUKS, LVM"),
+            ("file-systems", Some("disks"), "with their UUIDs, mounted below the root"),
+            ("boot", Some("files"), "what differs on this hardware, initial RAM disk, boot loader"),
+        ]
     } else {
         // Users come first, or packages would create the missing ones with arbitrary ids.
-        component("users", None, "users and groups, with their numbers where those are free")
-            + &component("packages", Some("users"), "repositories, packages, marks")
-            + &component("services", Some("files"), "units enabled, disabled and masked as they were")
+        [
+            ("users", None, "users and groups, with their numbers where those are free"),
+            ("packages", Some("users"), "repositories, packages, marks"),
+            ("services", Some("files"), "units enabled, disabled and masked as they were"),
+        ]
+    };
+    for (kind, needs, what) in components {
+        let table = draft.add(kind, Component::new(kind, needs));
+        draft.beside(&table, "kind", what);
     }
 }
 
-fn component(name: &str, needs: Option<&str>, what: &str) -> String {
-    let needs = needs.map(|needs| format!("needs = [{needs:?}]\n")).unwrap_or_default();
-    format!("[component.{name}]     # {what}\nkind = {name:?}\n{needs}\n")
-}
-
-fn disks(state: &SystemState) -> String {
-    let mut text = String::from(
-        "# Which disk here replaces which; `lsblk -o NAME,SIZE,SERIAL,WWN` lists them. Only an empty\n\
-         # one is taken, unless `wipe = true`. A disk that is left out is not restored.\n",
+fn disks(state: &SystemState, draft: &mut Draft) {
+    draft.below(
+        &Table::Target,
+        "\nWhich disk here replaces which; `lsblk -o NAME,SIZE,SERIAL,WWN` lists them. Only an empty\n\
+         one is taken, unless `wipe = true`. A disk that is left out is not restored.",
     );
     for device in &state.storage.devices {
         let DeviceKind::Disk(disk) = &device.kind else { continue };
-        let (name, node) = (disk_name(device, disk), &device.name);
-        text += &if is_own(state, &device.key) {
-            let model = disk.model.as_deref().unwrap_or("disk").trim();
-            format!(
-                r#"[[disk]]
-from = {name:?}
-# it was {node}: {model:?}, {size} bytes
-to = {name:?}
-# or to = "image:/FILE" with size = "20G"
-
-"#,
-                size = device.size_bytes
-            )
-        } else {
-            format!("# {name} ({node}) was attached too, but fstab names nothing on it: it is left out\n\n")
-        };
+        let (wwn, serial, node) = (disk.wwn.clone(), disk.serial.clone(), &device.name);
+        let name = DiskName::Device(DiskIdentity { wwn, serial, model: None, path: Some(node.clone()) });
+        if !is_own(state, &device.key) {
+            let why = "was attached too, but fstab names nothing on it: it is left out";
+            draft.below(&Table::Target, &format!("{} ({node}) {why}", name.written()));
+            continue;
+        }
+        let table = Table::Disk(draft.file.disk.len());
+        draft.file.disk.push(DiskFile { from: name.clone(), to: name, size: None, wipe: false });
+        let model = disk.model.as_deref().unwrap_or("disk").trim();
+        draft.beside(&table, "from", &format!("it was {node}: {model:?}, {} bytes", device.size_bytes));
+        draft.below(&table, "or to = \"image:/FILE\" with size = \"20G\"");
     }
-    text
 }
 
 /// Whether the disk belongs to the machine: it is in fstab, or mounted at a permanent location.
@@ -193,45 +200,36 @@ fn is_own(state: &SystemState, disk: &str) -> bool {
     named.into_iter().any(|key| storage.disks_below(key).iter().any(|below| below == disk))
 }
 
-fn disk_name(device: &Device, disk: &Disk) -> String {
-    match (&disk.wwn, &disk.serial) {
-        (Some(wwn), _) => format!("wwn:{}", wwn.trim()),
-        (None, Some(serial)) => format!("serial:{}", serial.trim()),
-        (None, None) => format!("path:{}", device.name),
-    }
-}
-
-fn files(context: &Context<'_>) -> String {
-    if databases::are_all(context) {
-        return String::new();
-    }
-    let sources: Vec<&String> =
-        context.snapshot.sources.iter().filter(|path| path.starts_with('/')).collect();
-    let paths = if sources.is_empty() { r#"["/"]"#.to_owned() } else { format!("{sources:?}") };
+fn files(context: &Context<'_>, draft: &mut Draft) {
+    let mut paths = context.snapshot.source_paths();
+    paths.retain(|path| path.is_absolute());
+    paths.extend(paths.is_empty().then(|| "/".into()));
     let is_known = context.state.is_some();
-    let torn = databases::torn(context.snapshot);
-    let rest = match context.kind {
-        TargetKind::BareMetal => format!(
-            r#"{needs}exclude = {exclude:?}   # created by the kernel{torn}
-owners = "numeric"   # as a whole machine needs it
-"#,
-            needs = if is_known { "needs = [\"file-systems\"]\n" } else { "" },
-            exclude =
-                NEVER_RESTORED.iter().copied().chain(torn.iter().map(String::as_str)).collect::<Vec<_>>(),
-            torn = if torn.is_empty() { "" } else { "; databases, which have dumps" },
-        ),
-        TargetKind::RunningSystem if is_known || !context.snapshot.attachments.is_empty() => {
-            let keeps = if is_known { CONVERGE_KEEPS } else { &["/.lifeboat"] };
-            let exclude: Vec<&str> = keeps.iter().copied().chain(torn.iter().map(String::as_str)).collect();
-            let needs = if is_known { "needs = [\"packages\"]\n" } else { "" };
-            format!("{needs}exclude = {exclude:?}\n")
-        }
-        _ => "# exclude = [\"*.tmp\"]\n".to_owned(),
+    let (needs, kept) = match context.kind {
+        TargetKind::BareMetal => (Some("file-systems"), NEVER_RESTORED),
+        TargetKind::RunningSystem if is_known => (Some("packages"), CONVERGE_KEEPS),
+        TargetKind::RunningSystem if !context.snapshot.attachments.is_empty() => (None, &["/.lifeboat"][..]),
+        _ => (None, &[][..]),
     };
-    let verify = if context.kind == TargetKind::BareMetal {
-        "read_back = true     # every file is compared with the snapshot"
+    let torn = if kept.is_empty() { Vec::new() } else { databases::torn(context.snapshot) };
+    let mut files = Component {
+        paths: paths.into_iter().map(ExactPath).collect(),
+        exclude: kept.iter().map(|pattern| (*pattern).to_owned()).chain(torn.clone()).collect(),
+        ..Component::new("files", needs.filter(|_| is_known))
+    };
+    let table = Table::Component("files".into());
+    if context.kind == TargetKind::BareMetal {
+        (files.owners, files.read_back) = (Some("numeric".into()), true);
+        let dumped = if torn.is_empty() { "" } else { "; databases, which have dumps" };
+        draft.beside(&table, "exclude", &format!("created by the kernel{dumped}"));
+        draft.beside(&table, "owners", "as a whole machine needs it");
+        draft.beside(&table, "read_back", "every file is compared with the snapshot");
     } else {
-        "\n[[component.files.verify]]\nkind = \"checksum\"   # read back, and compared with the snapshot"
-    };
-    format!("[component.files]\nkind = \"files\"\npaths = {paths}\n{rest}{verify}\n\n")
+        files.verify.push(VerifyFile { kind: "checksum".into(), ..VerifyFile::default() });
+        draft.beside(&Table::Verify("files".into(), 0), "kind", "read back, and compared with the snapshot");
+    }
+    if kept.is_empty() {
+        draft.below(&table, "exclude = [\"*.tmp\"]");
+    }
+    draft.add("files", files);
 }

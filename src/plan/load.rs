@@ -21,6 +21,7 @@ use crate::sys::meta::owners::account;
 use crate::system::action::{Action, CommandLine, Operation, Stdin};
 use crate::system::database::restore::replaces_unasked;
 use crate::system::database::spec::Engine;
+use crate::system::database::task::Cause;
 use crate::text::escape::shell;
 
 /// Why an action was refused or has failed.
@@ -28,15 +29,20 @@ use crate::text::escape::shell;
 pub struct LoadError {
     pub kind: ErrorKind,
     pub why: String,
+    pub cause: Option<Cause>,
 }
 
 impl LoadError {
     fn usage(why: String) -> Self {
-        Self { kind: ErrorKind::Usage, why }
+        Self { kind: ErrorKind::Usage, why, cause: None }
     }
 
     fn failed(why: String) -> Self {
-        Self { kind: ErrorKind::Failed, why }
+        Self { kind: ErrorKind::Failed, why, cause: None }
+    }
+
+    fn because(self, cause: Option<Cause>) -> Self {
+        Self { cause, ..self }
     }
 }
 
@@ -45,7 +51,7 @@ impl From<LoadError> for StepError {
         if error.kind == ErrorKind::Interrupted {
             StepError::Interrupted
         } else {
-            StepError::failed(error.why)
+            StepError::Failed { why: error.why, needs_person: false, cause: error.cause }
         }
     }
 }
@@ -120,7 +126,8 @@ impl<'a> Loader<'a> {
             self.reading.monitor.event(Event::Detail(&command.display()));
             let finished = self.run(command, surroundings)?;
             if !command.is_accepted(&finished) {
-                return Err(LoadError::failed(command.failure(&finished)));
+                let cause = action.task().and_then(|task| task.cause(&finished.stderr_tail));
+                return Err(LoadError::failed(command.failure(&finished)).because(cause));
             }
             if !finished.stderr_tail.trim().is_empty() {
                 self.reading.monitor.event(Event::Detail(&finished.stderr_tail));
@@ -133,7 +140,9 @@ impl<'a> Loader<'a> {
         let invocation = surroundings.prepare(command)?;
         let run = |input: Input<'_>| {
             let finished = invocation.run(input, Some(self.reading.interrupt));
-            finished.map_err(|error| LoadError::failed(chain(&error)))
+            finished.map_err(|error| {
+                LoadError::failed(chain(&error)).because(error.is_not_found().then_some(Cause::NotInstalled))
+            })
         };
         let finished = match &command.stdin {
             Stdin::Nothing => run(Input::Nothing),
@@ -146,7 +155,11 @@ impl<'a> Loader<'a> {
             }
         }?;
         if finished.cut == Some(Cut::Interrupted) {
-            return Err(LoadError { kind: ErrorKind::Interrupted, why: command.failure(&finished) });
+            return Err(LoadError {
+                kind: ErrorKind::Interrupted,
+                why: command.failure(&finished),
+                cause: None,
+            });
         }
         Ok(finished)
     }
@@ -183,8 +196,10 @@ impl Surroundings for Inherited {
         }
         invocation.time_limit = command.limit_seconds.map(Duration::from_secs);
         if let Some(name) = &command.user {
-            let account = account(name)
-                .ok_or_else(|| LoadError::usage(format!("there is no account {name:?} on this machine")))?;
+            let account = account(name).ok_or_else(|| {
+                LoadError::usage(format!("there is no account {name:?} on this machine"))
+                    .because(Some(Cause::NotInstalled))
+            })?;
             invocation.user = Some((account.uid, account.gid));
             invocation.environment.directory = Some("/".into());
             invocation = invocation.variable("HOME", account.home).variable("USER", name);

@@ -47,15 +47,14 @@ pub struct Load {
 
 /// A step's timing category. Steps in one category are assumed to work at the same rate.
 pub fn method_of(step: &Step) -> String {
+    if let Some(dump) = step.dump() {
+        // Load time depends on the dump's size, unlike starting the server or comparing.
+        return format!("database-{}", dump.task.word());
+    }
     match &step.work {
         Work::Files(_) => "files".to_owned(),
         // Group actions by id prefix, so that `mkfs:/boot` shares timings with every other mkfs.
         Work::Action(action) => match action.id.split_once(':') {
-            // Load time depends on the dump's size, unlike starting the server or comparing.
-            Some(("database", rest)) => match rest.split(':').nth(1) {
-                Some(what) => format!("database-{what}"),
-                None => "database".to_owned(),
-            },
             // Installing packages takes minutes; marking them takes no time.
             Some(("converge", what)) => format!("converge-{what}"),
             Some((method, _)) => method.to_owned(),

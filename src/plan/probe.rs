@@ -2,6 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
+use crate::sys::exact_path::ExactPath;
 use crate::system::action::CommandLine;
 
 /// A check with its retry timeout.
@@ -55,7 +56,7 @@ pub enum Probe {
 #[serde(deny_unknown_fields)]
 pub struct Compared {
     /// The path in the snapshot.
-    pub from: String,
+    pub from: ExactPath,
     /// The path below the target root.
-    pub to: String,
+    pub to: ExactPath,
 }

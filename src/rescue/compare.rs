@@ -6,7 +6,7 @@
 //!
 //! Restored databases are compared by the `verify` actions in `system::database::restore`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::thread;
 
 use crossbeam_channel::{Receiver, Sender, bounded};
@@ -19,7 +19,7 @@ use crate::browse::live::{children, has_contents_of};
 use crate::browse::path::push;
 use crate::browse::reading::{Reading, at, root_of};
 use crate::filter::Patterns;
-use crate::repo::lookup::{self, Found, LookupError, show};
+use crate::repo::lookup::{self, Found, LookupError};
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, decode_directory};
@@ -28,6 +28,7 @@ use crate::restore::options::Sample;
 use crate::restore::owners::Resolver;
 use crate::restore::trust::{Distrust, STRIPPED, Withheld, has_privileges, without_privileges};
 use crate::sys::dir::DirHandle;
+use crate::sys::exact_path::{ExactPath, bytes_of, path_of};
 
 /// Maximum files waiting to be read; each keeps its directory open.
 const QUEUE: usize = 128;
@@ -38,9 +39,9 @@ const NAMED_MAX: usize = 1000;
 pub struct Part<'a> {
     pub snapshot: &'a Snapshot,
     /// The snapshot directory that was restored to `root`; `None` if files kept their full paths.
-    pub from: Option<&'a str>,
+    pub from: Option<&'a Path>,
     /// The paths of the snapshot that were restored; everything if empty.
-    pub paths: &'a [String],
+    pub paths: &'a [ExactPath],
     pub root: PathBuf,
     /// Patterns of files that were not restored, in gitignore syntax.
     pub exclude: &'a [String],
@@ -59,7 +60,7 @@ pub struct Part<'a> {
 #[derive(Clone, Debug, Default)]
 pub struct Differences {
     /// The first `NAMED_MAX` differences, as (path in the snapshot, reason).
-    pub named: Vec<(String, String)>,
+    pub named: Vec<(PathBuf, String)>,
     pub count: u64,
 }
 
@@ -67,7 +68,7 @@ impl Differences {
     fn add(&mut self, path: &[u8], why: impl Into<String>) {
         self.count += 1;
         if self.named.len() < NAMED_MAX {
-            self.named.push((show(path), why.into()));
+            self.named.push((path_of(path), why.into()));
         }
     }
 
@@ -186,7 +187,7 @@ impl Walk<'_> {
     fn start(&mut self) -> Result<Vec<Open>, BrowseError> {
         let root = root_of(self.part.snapshot)?;
         let live = DirHandle::open_root(&self.part.root)?;
-        let from = self.find(&root, self.part.from.unwrap_or_default())?;
+        let from = self.find(&root, self.part.from.unwrap_or(Path::new("")))?;
         let path = from.path();
         self.above = path.len();
         if self.part.paths.is_empty() {
@@ -208,8 +209,8 @@ impl Walk<'_> {
         Ok(open)
     }
 
-    fn find(&self, root: &ChunkList, path: &str) -> Result<Found, BrowseError> {
-        let found = lookup::look_up(root, path.as_bytes(), |path, list| self.reading.tree(path, list));
+    fn find(&self, root: &ChunkList, path: &Path) -> Result<Found, BrowseError> {
+        let found = lookup::look_up(root, bytes_of(path), |path, list| self.reading.tree(path, list));
         found.map_err(|error| match error {
             LookupError::Missing(missing) => BrowseError::not_found(missing.to_string()),
             LookupError::Unreadable(error) => error,

@@ -9,8 +9,11 @@ use crate::plan::artefact::Plan;
 use crate::plan::build::{self, build};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::PlanFile;
+use crate::plan::file::render::{Layout, render};
 use crate::plan::safeguards::Safeguards;
 use crate::repo::read::IndexedRepository;
+use crate::rescue::error::RescueError;
+use crate::rescue::record::{Problem, Rehearsal, Tested};
 use crate::restore::options::Sample;
 
 pub struct Context<'a> {
@@ -43,4 +46,34 @@ impl Context<'_> {
             interrupt: self.interrupt,
         })
     }
+
+    /// Builds `file` without the dumps that cannot be loaded here, each of which becomes a finding of its job
+    /// in `jobs`. Returns `None` if nothing is left to restore.
+    pub fn plan_possible(
+        &self,
+        mut file: PlanFile,
+        jobs: &mut [Rehearsal],
+    ) -> Result<Option<Plan>, PlanError> {
+        file.is_compared = true;
+        while file.component.values().any(|component| component.kind != "command") {
+            let (name, why) = match self.plan(&file, &render(&file, &Layout::default())) {
+                Err(PlanError::Component { component, why }) => (component, why),
+                built => return built.map(Some),
+            };
+            let Some(load) = file.component.remove(&name).filter(|one| one.kind == "databases") else {
+                return Err(PlanError::Component { component: name, why });
+            };
+            let is_its = |tested: &Tested| load.snapshot == Some(tested.id.to_string());
+            if let Some(job) = jobs.iter_mut().find(|job| job.snapshots.iter().any(is_its)) {
+                load.only.iter().for_each(|dump| job.leave_out(dump, &why, Problem::Other));
+            }
+        }
+        Ok(None)
+    }
+}
+
+/// `root` as the target of a plan, whose commands take it as text.
+pub fn root_of(root: &Path) -> Result<String, RescueError> {
+    let unfit = || RescueError::Target { path: root.to_owned(), why: "its path is not valid UTF-8" };
+    root.to_str().map(str::to_owned).ok_or_else(unfit)
 }

@@ -1,9 +1,12 @@
 //! Errors that end a recovery. Its findings are not errors.
 
+use std::path::PathBuf;
+
 use crate::base::error_kind::ErrorKind;
 use crate::browse::error::BrowseError;
 use crate::plan::error::PlanError;
 use crate::sys::error::SysError;
+use crate::text::escape;
 
 #[derive(Debug, thiserror::Error)]
 pub enum RescueError {
@@ -15,8 +18,8 @@ pub enum RescueError {
     Browse(#[from] BrowseError),
     #[error("cannot encode the state of the rescue")]
     Encode(#[source] serde_json::Error),
-    #[error("{0}")]
-    Unfit(String),
+    #[error("cannot restore into {}: {why}", escape::path(path))]
+    Target { path: PathBuf, why: &'static str },
 }
 
 impl RescueError {
@@ -26,7 +29,7 @@ impl RescueError {
             RescueError::Plan(error) => error.kind(),
             RescueError::Browse(error) => error.kind(),
             RescueError::Encode(_) => ErrorKind::Failed,
-            RescueError::Unfit(_) => ErrorKind::Usage,
+            RescueError::Target { .. } => ErrorKind::Usage,
         }
     }
 }

@@ -1,27 +1,20 @@
-//! Writes the plan file of one host's rescue, with all its jobs in it.
+//! Composes the plan file of one host's rescue, with all its jobs in it.
 
-use std::path::Path;
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
 
 use crate::filter::Patterns;
-use crate::plan::build::databases::RESUME;
-use crate::plan::file::check::check;
-use crate::plan::file::model::{Component, OnFailure, PlanFile};
+use crate::plan::file::model::{Component, OnFailure, PlanFile, TargetKind, Words};
 use crate::plan::forecast::Lost;
 use crate::plan::init::CONVERGE_KEEPS;
 use crate::repo::attachment::{Attachment, KIND_SYSTEM};
 use crate::repo::snapshot::Snapshot;
+use crate::rescue::context::root_of;
 use crate::rescue::error::RescueError;
-use crate::rescue::state::Rescue;
-use crate::rescue::whole::{DATABASE, FILES, components};
+use crate::rescue::state::{Loading, Rescue, Restored};
+use crate::rescue::whole::Components;
 use crate::restore::options::literal_pattern;
-
-/// The components that restore the machine's packages, accounts and units.
-const MACHINE: &str = "[component.users]\nkind = \"users\"\n\
-                       [component.packages]\nkind = \"packages\"\nneeds = [\"users\"]\n\
-                       [component.services]\nkind = \"services\"\n";
-
-/// The name prefix of components that start a database server.
-const SERVER: &str = "server-";
+use crate::sys::exact_path::bytes_of;
 
 /// Input for the plan file.
 pub struct Context<'a> {
@@ -34,6 +27,10 @@ pub struct Context<'a> {
     pub spared: &'a [String],
     /// Paths that are not restored from snapshots in which they are damaged.
     pub lost: &'a [Lost],
+    /// Dumps that are skipped because their databases are in use.
+    pub left: &'a BTreeSet<Loading>,
+    /// Databases that an earlier rescue has restored, of dumps that it did not finish.
+    pub restored: &'a Restored,
     /// Whether the snapshots include the machine's accounts, so that numeric owners stay valid.
     pub brings_accounts: bool,
 }
@@ -50,51 +47,50 @@ fn machine<'a>(context: &Context<'a>) -> Option<&'a Snapshot> {
     context.parts.iter().rev().map(|(_, part)| *part).find(has_state).filter(|_| has_system(context.root))
 }
 
-/// Returns the text, and the parsed file with further settings that a plan file cannot contain.
-pub fn write(context: &Context<'_>) -> Result<(String, PlanFile), RescueError> {
+/// The plan: accounts and packages, then the files of one snapshot after the other, then services, database
+/// servers and dumps.
+pub fn compose(context: &Context<'_>) -> Result<PlanFile, RescueError> {
     let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_.".contains(c);
-    let name: String = context.host.chars().map(|c| if is_plain(c) { c } else { '_' }).collect();
-    let machine = machine(context);
-    let mut text = format!(
-        "schema = \"lifeboat.plan-file/1\"\nname = \"rescue-{name}\"\n[target]\nkind = \"running-system\"\n\
-         root = {}\n",
-        serde_json::Value::from(context.root.to_string_lossy())
-    );
-    text.extend(machine.map(|_| MACHINE));
-    text.extend(context.parts.iter().map(|(suffix, part)| components(part, suffix)));
-    for unit in servers(context) {
-        text.push_str(&format!(
-            "[component.{SERVER}{unit}]\nkind = \"command\"\nrepeat = true\n\
-             run = [\"service\", \"{unit}\", \"start\"]\n"
-        ));
-    }
-    let mut file = check(&text).map_err(|mistakes| {
-        let first = mistakes.first().map(|mistake| mistake.message.clone()).unwrap_or_default();
-        RescueError::Unfit(format!("no plan can be made for {}: {first}", context.host))
-    })?;
+    let host: String = context.host.chars().map(|c| if is_plain(c) { c } else { '_' }).collect();
+    let root = Some(root_of(context.root)?);
+    let mut file = PlanFile::new(format!("rescue-{host}"), TargetKind::RunningSystem, root);
     // A failure is reported, and does not stop the rest.
     file.on_failure = Some(OnFailure::Continue);
-    let mut before = machine.map(|_| "packages".to_owned());
+    let of = |snapshot: &Snapshot, kind: &str, needs: Option<&str>| Component {
+        snapshot: Some(snapshot.id.to_string()),
+        ..Component::new(kind, needs)
+    };
+    let (machine, units) = (machine(context), servers(context));
+    let server = |unit: &&str| format!("server-{unit}");
+    // The component that the next one waits for.
+    let mut before: Option<String> = None;
+    if let Some(machine) = machine {
+        file.component.insert("users".into(), of(machine, "users", None));
+        file.component.insert("packages".into(), of(machine, "packages", Some("users")));
+        before = Some("packages".into());
+    }
     for (suffix, part) in context.parts {
-        before = complete(context, &mut file, (suffix, part), before);
-    }
-    for name in ["users", "packages", "services"] {
-        let component = file.component.get_mut(name);
-        component.into_iter().for_each(|one| one.snapshot = machine.map(|machine| machine.id.to_string()));
-    }
-    let servers: Vec<String> =
-        file.component.keys().filter(|name| name.starts_with(SERVER)).cloned().collect();
-    for (name, component) in &mut file.component {
-        if name.starts_with(SERVER) {
-            component.snapshot = context.parts.last().map(|(_, part)| part.id.to_string());
+        let Components { files, dumps } = Components::of(part, suffix);
+        if let Some((name, mut files)) = files {
+            files.needs.extend(before.replace(name.clone()));
+            file.component.insert(name, spare(context, part, files));
         }
-        if name.starts_with(SERVER) || name == "services" {
-            component.needs.extend(before.clone());
-        } else if name.starts_with(DATABASE) {
-            component.needs.extend(servers.clone());
+        for (name, mut load, dump) in dumps {
+            load.needs = before.iter().cloned().chain(units.iter().map(server)).collect();
+            file.component.extend(loading(context, part, dump, load).map(|load| (name, load)));
         }
     }
-    Ok((text, file))
+    if let Some(machine) = machine {
+        file.component.insert("services".into(), of(machine, "services", before.as_deref()));
+    }
+    if let Some((_, newest)) = context.parts.last() {
+        for unit in &units {
+            let run = Some(Words(["service", *unit, "start"].map(str::to_owned).into()));
+            let start = Component { run, repeat: true, ..of(newest, "command", before.as_deref()) };
+            file.component.insert(server(unit), start);
+        }
+    }
+    Ok(file)
 }
 
 /// The database server units to start when restoring to `/`. Installing their packages does not start them.
@@ -113,61 +109,43 @@ fn servers<'a>(context: &Context<'a>) -> Vec<&'a str> {
     units
 }
 
-/// Fills in one snapshot's components, making them depend on `before`. Returns the component that the next
-/// snapshot should depend on.
-fn complete(
-    context: &Context<'_>,
-    file: &mut PlanFile,
-    (suffix, part): (&str, &Snapshot),
-    before: Option<String>,
-) -> Option<String> {
-    let own: Vec<(&String, &mut Component)> =
-        file.component.iter_mut().filter(|(name, _)| is_of(name, suffix)).collect();
-    let files = own.iter().any(|(name, _)| name.starts_with(FILES)).then(|| format!("{FILES}{suffix}"));
-    for (name, component) in own {
-        component.snapshot = Some(part.id.to_string());
-        let is_files = files.as_ref() == Some(name);
-        if is_files {
-            component.exclude = context.spared.to_vec();
-            let lost = context.lost.iter().filter(|(id, _)| *id == part.id);
-            component.exclude.extend(lost.map(|(_, path)| literal_pattern(path)));
-        }
-        if is_files && (has_system(context.root) || !context.brings_accounts) {
-            component.owners = None;
-        }
-        if is_files && has_system(context.root) {
-            component.exclude.extend(kept_here(&part.sources));
-        }
-        if is_files || files.is_none() {
-            component.needs.extend(before.clone());
-        }
-        let dump = part.attachments.iter().find(|dump| component.only.contains(&dump.name));
-        component.method = dump.and_then(|dump| method(context.rescue, part, dump));
+/// Limits `files`, the component for the files of `part`, to what may be restored at this target.
+fn spare(context: &Context<'_>, part: &Snapshot, mut files: Component) -> Component {
+    let lost = context.lost.iter().filter(|(id, _)| *id == part.id);
+    files.exclude =
+        context.spared.iter().cloned().chain(lost.map(|(_, path)| literal_pattern(path))).collect();
+    if has_system(context.root) {
+        files.exclude.extend(kept_here(&part.source_paths()));
     }
-    files.or(before)
+    if has_system(context.root) || !context.brings_accounts {
+        files.owners = None;
+    }
+    files
 }
 
-fn method(rescue: &Rescue, part: &Snapshot, dump: &Attachment) -> Option<String> {
-    let is_ours = rescue.loading.contains(&(part.id, dump.name.clone()));
+/// Completes `load`, the component for `dump`, with what earlier rescues did; `None` if it is not loaded.
+fn loading(
+    context: &Context<'_>,
+    part: &Snapshot,
+    dump: &Attachment,
+    mut load: Component,
+) -> Option<Component> {
+    let key = (part.id, dump.name.clone());
     match dump.engine.as_deref() {
         // Replace the restored database file: it was copied while in use, so it may be inconsistent.
-        Some("sqlite" | "redis") => Some("replace".into()),
-        _ => is_ours.then(|| RESUME.into()),
+        Some("sqlite" | "redis") => load.method = Some("replace".into()),
+        _ => load.resumes = context.rescue.loading.contains(&key),
     }
-}
-
-/// Whether the component `name` belongs to the snapshot with this `suffix`.
-fn is_of(name: &str, suffix: &str) -> bool {
-    let Some(start) = name.strip_suffix(suffix) else { return false };
-    start == FILES || start.strip_prefix(DATABASE).is_some_and(|number| number.parse::<usize>().is_ok())
+    load.restored = context.restored.get(&key).into_iter().flatten().cloned().collect();
+    (!context.left.contains(&key)).then_some(load)
 }
 
 /// Patterns of files that are left alone on a running system, except those that the job names itself.
-pub fn kept_here(sources: &[String]) -> Vec<String> {
+pub fn kept_here(sources: &[PathBuf]) -> Vec<String> {
     let is_named = |pattern: &str| {
         // The patterns are built in, so they are valid.
         let rule = Patterns::new(&[pattern.to_owned()]).unwrap_or_default();
-        sources.iter().any(|source| rule.covers(source.as_bytes(), 0, true))
+        sources.iter().any(|source| rule.covers(bytes_of(source), 0, true))
     };
     CONVERGE_KEEPS.iter().filter(|pattern| !is_named(pattern)).map(|pattern| (*pattern).to_owned()).collect()
 }
@@ -175,8 +153,5 @@ pub fn kept_here(sources: &[String]) -> Vec<String> {
 /// Patterns that match the `directories` below `root`, expressed as snapshot paths.
 pub fn below<'a>(root: &Path, directories: impl Iterator<Item = &'a Path>) -> Vec<String> {
     let inside = directories.filter_map(|path| path.strip_prefix(root).ok());
-    inside
-        .filter(|path| *path != Path::new(""))
-        .map(|path| literal_pattern(&path.to_string_lossy()))
-        .collect()
+    inside.filter(|path| *path != Path::new("")).map(literal_pattern).collect()
 }

@@ -2,8 +2,8 @@
 //! dumps that it lacks. So if a disk was not mounted last night, only that disk falls back to an older
 //! snapshot.
 
-use std::collections::BTreeMap;
-use std::path::Path;
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::{Path, PathBuf};
 use std::slice;
 
 use crate::base::time::Timestamp;
@@ -14,13 +14,12 @@ use crate::repo::attachment::{Attachment, KIND_DATABASE, KIND_SYSTEM};
 use crate::repo::choose::{SnapshotList, series};
 use crate::repo::snapshot::Snapshot;
 use crate::rescue::file::kept_here;
-use crate::rescue::record::{Rehearsal, Tested, Verdict};
+use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Tested, Verdict};
 use crate::rescue::servers::inside;
-use crate::rescue::whole::{FILES, components, name_of, note_incomplete, of_nothing};
-use crate::text::format;
-
-/// Advice appended to the finding when two dumps clash on the same server.
-pub const ELSEWHERE: &str = "it can be loaded into another server, with `--to`";
+use crate::rescue::whole::{has_data, name_of, note_incomplete, of_nothing};
+use crate::sys::error::show_path;
+use crate::sys::exact_path::bytes_of;
+use crate::text::{escape, format};
 
 /// A job to be restored.
 pub struct Job<'a> {
@@ -31,16 +30,18 @@ pub struct Job<'a> {
     pub older: Vec<&'a Snapshot>,
     /// Empty mount points below the sources of `parts`, which are not restored from those snapshots.
     pub gaps: Vec<Lost>,
-    /// Sources and dumps that no snapshot has, with the reason.
-    lost: Vec<MissingSource>,
+    /// Sources that no snapshot has.
+    lost: BTreeSet<PathBuf>,
+    /// Dumps that no snapshot has.
+    lost_dumps: Vec<MissingDump>,
     /// Missing disks that are not restored because an installed system keeps its own files there.
-    spared: Vec<String>,
+    spared: Vec<PathBuf>,
     /// Dumps that are skipped because they would overwrite another dump's databases.
-    clashes: Vec<MissingSource>,
+    clashes: Vec<MissingDump>,
 }
 
-/// The path of a source or the name of a dump, and why the newest snapshot does not have it.
-type MissingSource = (String, String);
+/// The name of a dump, and why it is not restored.
+type MissingDump = (String, String);
 
 /// All jobs of all hosts.
 pub fn jobs<'a>(snapshot_list: &'a SnapshotList, reading: &Reading<'_>, now: Timestamp) -> Vec<Job<'a>> {
@@ -62,7 +63,8 @@ pub fn keep_apart<'a: 'j, 'j>(jobs: impl Iterator<Item = &'j mut Job<'a>>) {
                 let clash = places.iter().find_map(|place| Some((place.last()?, taken.get(place)?)));
                 if let Some((database, other)) = clash {
                     let why = format!(
-                        "{other} has a database {database} for the same server, and comes first; {ELSEWHERE}"
+                        "{other} has a database {database} for the same server, and comes first; it can be \
+                         loaded into another server, with `--to`"
                     );
                     clashes.push((dump.name.clone(), why));
                     return false;
@@ -91,30 +93,31 @@ fn places(dump: &Attachment) -> Vec<Vec<String>> {
 impl<'a> Job<'a> {
     fn of(newest: &'a Snapshot, snapshot_list: &'a SnapshotList, reading: &Reading<'_>) -> Self {
         // Damage is reported when the snapshot is restored.
-        let is_bare = |one: &Snapshot, path: &str| inside(reading, one, path).is_ok_and(|all| all.is_empty());
-        let absent = |path: &String| (path.clone(), "it was not there".to_owned());
-        let dumps = newest.attachments.iter().filter_map(|one| Some((one.name.clone(), one.fault.clone()?)));
-        let mut lost: Vec<MissingSource> = newest.missing.iter().map(absent).chain(dumps).collect();
+        let is_bare =
+            |one: &Snapshot, path: &Path| inside(reading, one, path).is_ok_and(|all| all.is_empty());
+        let mut lost: BTreeSet<PathBuf> = newest.missing_paths().into_iter().collect();
+        let faults = newest.attachments.iter().filter_map(|one| Some((one.name.clone(), one.fault.clone()?)));
+        let mut lost_dumps: Vec<MissingDump> = faults.collect();
         let mut own = newest.clone();
         own.attachments.retain(|one| one.fault.is_none());
         let mut parts = vec![own];
         let own = snapshot_list.snapshots.iter().rev().filter(|other| series(other) == series(newest));
         let older: Vec<&Snapshot> = own.skip_while(|other| other.id != newest.id).skip(1).collect();
         for &other in &older {
+            let (sources, missing) = (other.source_paths(), other.missing_paths());
             // A snapshot from before a disk was added has no files at its mount point.
-            let has = |path: &&String| {
-                !is_within(path, &other.missing)
-                    && (other.sources.contains(path)
-                        || is_within(path, &other.sources) && !is_bare(other, path))
+            let has = |path: &&PathBuf| {
+                !is_within(path, &missing)
+                    && (sources.contains(path) || is_within(path, &sources) && !is_bare(other, path))
             };
+            let found: Vec<PathBuf> = lost.iter().filter(has).cloned().collect();
+            lost.retain(|path| !found.contains(path));
+            lost.extend(missing.into_iter().filter(|path| is_within(path, &found)));
             let mut part = other.clone();
-            part.sources = lost.iter().map(|(name, _)| name).filter(has).cloned().collect();
-            part.attachments
-                .retain(|one| one.fault.is_none() && lost.iter().any(|(name, _)| *name == one.name));
-            lost.retain(|(name, _)| pieces(&part).all(|piece| piece != name));
-            lost.extend(other.missing.iter().filter(|path| is_within(path, &part.sources)).map(absent));
-            lost.sort();
-            lost.dedup();
+            narrow(&mut part, &found);
+            let is_lost = |one: &Attachment| lost_dumps.iter().any(|(name, _)| *name == one.name);
+            part.attachments.retain(|one| one.fault.is_none() && is_lost(one));
+            lost_dumps.retain(|(name, _)| part.attachments.iter().all(|one| one.name != *name));
             if pieces(&part).next().is_some() {
                 parts.push(part);
             }
@@ -122,33 +125,38 @@ impl<'a> Job<'a> {
         // Files that were written in the place of a missing disk may be newer, so they are restored too.
         let mut gaps = Vec::new();
         for part in &mut parts {
-            let bare: Vec<String> = part.missing.iter().filter(|path| is_bare(part, path)).cloned().collect();
-            part.sources.retain(|source| !bare.contains(source));
-            let below = bare.into_iter().filter(|path| is_within(path, &part.sources));
-            gaps.extend(below.map(|path| (part.id, path)));
+            let (mut sources, mut bare) = (part.source_paths(), part.missing_paths());
+            bare.retain(|path| is_bare(part, path));
+            sources.retain(|source| !bare.contains(source));
+            narrow(part, &sources);
+            gaps.extend(
+                bare.into_iter().filter(|path| is_within(path, &sources)).map(|path| (part.id, path)),
+            );
         }
         // If nothing is restored from the newest snapshot, the next one supplies packages and accounts.
         if let [own, next, ..] = &mut parts[..]
-            && components(own, "").is_empty()
+            && !has_data(own)
         {
             let whole = older.iter().filter(|one| one.id == next.id).flat_map(|one| &one.attachments);
             next.attachments
                 .extend(whole.filter(|one| one.kind == KIND_SYSTEM && one.fault.is_none()).cloned());
         }
         parts.reverse();
-        Self { newest, parts, older, gaps, lost, spared: Vec::new(), clashes: Vec::new() }
+        Self { newest, parts, older, gaps, lost, lost_dumps, spared: Vec::new(), clashes: Vec::new() }
     }
 
     /// Takes no missing disk from an earlier snapshot if an installed system keeps its own files there, as in
     /// /boot. As a source of that snapshot's part, the disk would count as named by the job.
     pub fn spare_system(&mut self) {
+        let named = self.newest.source_paths();
         // The patterns are built in, so they are valid.
-        let rule = Patterns::new(&kept_here(&self.newest.sources)).unwrap_or_default();
-        let is_kept = |path: &String| {
-            is_within(path, &self.newest.sources) && rule.covers(format!("{path}/any").as_bytes(), 0, false)
-        };
+        let rule = Patterns::new(&kept_here(&named)).unwrap_or_default();
+        let is_kept =
+            |path: &Path| is_within(path, &named) && rule.covers(bytes_of(&path.join("any")), 0, false);
         for part in self.parts.iter_mut().filter(|part| part.id != self.newest.id) {
-            self.spared.extend(part.sources.extract_if(.., |path| is_kept(path)));
+            let mut sources = part.source_paths();
+            self.spared.extend(sources.extract_if(.., |path| is_kept(path)));
+            narrow(part, &sources);
         }
         self.parts.retain(|part| part.id == self.newest.id || pieces(part).next().is_some());
     }
@@ -165,11 +173,15 @@ impl<'a> Job<'a> {
                 "changes to {what} since {time}: the newest snapshot, {newest}, has no complete copy"
             ));
         }
-        for path in &self.spared {
+        for path in self.spared.iter().map(escape::path) {
             let why = "the newest snapshot lacks it, and the installed system keeps its own";
             rehearsal.not_compared.push(format!("{path}, which was not restored: {why}"));
         }
-        for (what, why) in &self.lost {
+        for path in &self.lost {
+            let why = "no snapshot has a complete copy: it was not there";
+            rehearsal.add(Finding::of_path(Verdict::Partial, path, why));
+        }
+        for (what, why) in &self.lost_dumps {
             rehearsal.find(Verdict::Partial, FILES, what, format!("no snapshot has a complete copy: {why}"));
         }
         let attachments = self.parts.iter().flat_map(|part| &part.attachments);
@@ -177,19 +189,23 @@ impl<'a> Job<'a> {
             note_incomplete(dump, &mut rehearsal);
         }
         for (name, why) in &self.clashes {
-            let check = format!("database {name}");
-            rehearsal.not_compared.push(check.clone());
-            rehearsal.find(Verdict::Partial, &check, name, why);
+            rehearsal.leave_out(name, why, Problem::Clash);
         }
         rehearsal
     }
 }
 
+/// Makes `paths` the only sources of `part`.
+fn narrow(part: &mut Snapshot, paths: &[PathBuf]) {
+    part.sources = paths.iter().map(|path| show_path(bytes_of(path))).collect();
+}
+
+/// The names of what is restored from `part`, for display.
 fn pieces(part: &Snapshot) -> impl Iterator<Item = &String> {
     part.sources.iter().chain(part.attachments.iter().map(|one| &one.name))
 }
 
 /// Whether `path` is one of `directories`, or below one.
-fn is_within(path: &str, directories: &[String]) -> bool {
-    directories.iter().any(|directory| Path::new(path).starts_with(directory))
+fn is_within(path: &Path, directories: &[PathBuf]) -> bool {
+    directories.iter().any(|directory| path.starts_with(directory))
 }

@@ -2,11 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use crate::base::ids::SnapshotId;
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::browse::reading::Reading;
-use crate::plan::apply::record::{RunRecord, StepRecord};
+use crate::plan::apply::record::{RunRecord, StepRecord, StepState};
 use crate::plan::apply::{self, Options, apply};
 use crate::plan::artefact::{Files, Plan, Step, Work};
 use crate::plan::error::PlanError;
@@ -16,12 +15,13 @@ use crate::repo::visible;
 use crate::rescue::compare::{Compared, Part, compare};
 use crate::rescue::context::Context;
 use crate::rescue::error::RescueError;
-use crate::rescue::record::{MATCHES, Rehearsal, Verdict};
-use crate::rescue::whole::{FILES, database_of};
+use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Verdict, check_of};
+use crate::rescue::state::Loading;
 use crate::restore::options::literal_pattern;
 use crate::restore::owners::Resolver;
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::sys::process;
+use crate::system::database::task::{Cause, DumpTask, Task};
 use crate::text::format::counted;
 
 /// Metadata that is never compared.
@@ -97,16 +97,14 @@ pub fn examine(
         Work::Files(files) if other.id != step.id => Some(&files.paths),
         _ => None,
     });
-    let elsewhere: Vec<String> = others.flatten().map(|path| literal_pattern(path)).collect();
+    let elsewhere: Vec<String> = others.flatten().map(|path| literal_pattern(&path.0)).collect();
     let mut patterns: Vec<&str> = Vec::new();
     for pattern in files.exclude.iter().map(String::as_str).filter(|it| *it != "/.lifeboat") {
         if !patterns.contains(&pattern) && !elsewhere.iter().any(|other| other == pattern) {
             patterns.push(pattern);
         }
     }
-    if !patterns.is_empty() {
-        rehearsal.not_compared.push(format!("{MATCHES}{}", patterns.join(" ")));
-    }
+    rehearsal.exclude(&patterns);
     note(&part, compared, rehearsal);
     Ok(())
 }
@@ -136,8 +134,13 @@ pub fn note(part: &Part<'_>, compared: Compared, rehearsal: &mut Rehearsal) {
         rehearsal.more_findings += found.count - found.named.len() as u64;
         for (path, why) in found.named {
             // A missing disk is listed by the snapshot, and found again by the comparison.
-            if !rehearsal.findings.iter().any(|known| known.verdict == verdict && known.what == path) {
-                rehearsal.find(verdict, FILES, path, why);
+            let finding = Finding::of_path(verdict, &path, why);
+            if !rehearsal
+                .findings
+                .iter()
+                .any(|known| known.verdict == verdict && known.subject == finding.subject)
+            {
+                rehearsal.add(finding);
             }
         }
     }
@@ -148,64 +151,96 @@ pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
     rehearsal.machine_seconds = record.machine_seconds;
     rehearsal.waited_seconds = record.waited_seconds + record.warm_up_seconds;
     rehearsal.rto_seconds = rehearsal.machine_seconds + rehearsal.waited_seconds;
-    let mut databases: BTreeMap<&str, Vec<(&Step, &StepRecord)>> = BTreeMap::new();
-    let own: Vec<SnapshotId> = rehearsal.snapshots.iter().map(|tested| tested.id).collect();
-    let all = plan.content.steps.iter().zip(&record.steps);
-    for (step, known) in all.filter(|(step, _)| own.contains(&step.snapshot)) {
-        match (database_of(step), &step.work) {
-            (Some(name), _) => databases.entry(name).or_default().push((step, known)),
-            (None, Work::Files(_)) => {}
+    for (step, known) in plan.content.steps.iter().zip(&record.steps) {
+        match &step.work {
+            _ if !rehearsal.uses(step.snapshot) || step.dump().is_some() => {}
+            Work::Files(_) => {}
             _ if known.is_done() => rehearsal.check(&step.id),
-            (None, work) => {
-                let has_failed = matches!(work, Work::Verify(_)) && known.state == "failed";
+            work => {
+                let has_failed = matches!(work, Work::Verify(_)) && known.state == StepState::Failed;
                 let verdict = if has_failed { Verdict::Damage } else { Verdict::Partial };
                 rehearsal.find(verdict, &step.id, step.title.clone(), why(known));
             }
         }
     }
-    for (name, steps) in databases {
-        let check = format!("database {name}");
-        rehearsal.check(&check);
-        let is = |what: &str| steps.iter().any(|(step, _)| step.id.contains(&format!(":{name}:{what}")));
-        let mut open: Vec<_> = steps.iter().filter(|(_, known)| !known.is_done()).collect();
-        if open.iter().any(|(_, known)| known.state == "failed") {
-            // Report only the failed steps; the other unfinished steps are merely blocked by them.
-            open.retain(|(_, known)| known.state == "failed");
-        } else {
-            open.truncate(1);
-        }
-        if !open.is_empty() {
-            rehearsal.not_compared.push(check.clone());
-        }
-        for (step, known) in &open {
-            // On a running system, a load may fail because of existing data, so only a failed comparison
-            // shows that the dump is damaged.
-            let is_real = plan.content.target.kind == TargetKind::RunningSystem;
-            let is_ours = known.state != "failed"
-                || step.id.ends_with(":server")
-                || is_real && !step.id.contains(":verify");
-            let verdict = if is_ours { Verdict::Partial } else { Verdict::Damage };
-            rehearsal.find(verdict, &check, name, format!("{}: {}", step.title, why(known)));
-        }
-        match open.first() {
-            Some(_) => {}
-            // File-based databases are compared as they are loaded; all others in a separate step.
-            None if is("verify") || steps.iter().any(verifies_itself) => {
-                rehearsal.compared.databases += 1;
-                rehearsal.compared.rows += steps.iter().filter_map(|(step, _)| rows(step)).sum::<u64>();
-                if is("verify-rows:") || is("verify:") {
-                    rehearsal.not_compared.push(left_out(&check, is("verify-rows:")));
-                }
+    for ((snapshot, dump), steps) in by_dump(plan, record) {
+        if rehearsal.uses(snapshot) {
+            rehearsal.check(&check_of(&dump));
+            match steps.iter().all(|one| one.record.is_done()) {
+                true => count_loaded(&dump, &steps, rehearsal),
+                false => note_unloaded(plan, &dump, &steps, rehearsal),
             }
-            None => rehearsal
-                .not_compared
-                .push(format!("{check}: it was loaded; its dump has no results to compare")),
         }
     }
 }
 
-fn rows(step: &Step) -> Option<u64> {
-    if let Work::Action(action) = &step.work { action.rows } else { None }
+/// A step that works on a dump, with its result.
+pub struct Attempt<'a> {
+    pub step: &'a Step,
+    pub task: &'a Task,
+    pub record: &'a StepRecord,
+}
+
+/// The steps of `plan` that work on each dump.
+pub fn by_dump<'a>(plan: &'a Plan, record: &'a RunRecord) -> BTreeMap<Loading, Vec<Attempt<'a>>> {
+    let mut dumps: BTreeMap<Loading, Vec<Attempt<'a>>> = BTreeMap::new();
+    for (step, record) in plan.content.steps.iter().zip(&record.steps) {
+        let Some(DumpTask { name, task }) = step.dump() else { continue };
+        dumps.entry((step.snapshot, name.clone())).or_default().push(Attempt { step, task, record });
+    }
+    dumps
+}
+
+/// Reports the steps of `dump` that failed; the other unfinished ones are merely blocked by them.
+fn note_unloaded(plan: &Plan, dump: &str, steps: &[Attempt<'_>], rehearsal: &mut Rehearsal) {
+    let mut open: Vec<&Attempt<'_>> =
+        steps.iter().filter(|one| one.record.state == StepState::Failed).collect();
+    if open.is_empty() {
+        open.extend(steps.iter().find(|one| !one.record.is_done()));
+    }
+    rehearsal.not_compared.push(check_of(dump));
+    // On a running system, a load may fail because of existing data, so only a failed comparison shows that
+    // the dump is damaged.
+    let is_real = plan.content.target.kind == TargetKind::RunningSystem;
+    for Attempt { step, task, record } in open {
+        let is_ours =
+            record.state != StepState::Failed || **task == Task::Server || is_real && !task.compares();
+        let verdict = if is_ours { Verdict::Partial } else { Verdict::Damage };
+        let snapshot = step.snapshot;
+        let problem = match task {
+            _ if record.cause == Some(Cause::Exists) => Problem::Occupied { snapshot, absent: Vec::new() },
+            _ if record.cause == Some(Cause::NotInstalled) => Problem::NotInstalled,
+            Task::Tablespaces => Problem::Tablespaces,
+            Task::Load(name) | Task::Verify(name) | Task::Place(name) | Task::Programs(name) => {
+                Problem::Absent { snapshot, databases: vec![name.clone()] }
+            }
+            _ => Problem::Other,
+        };
+        let why = format!("{}: {}", step.title, why(record));
+        rehearsal.add(Finding::of_dump(verdict, dump, why).because(problem));
+    }
+}
+
+/// Adds what was compared of `dump`, all of whose steps are done.
+fn count_loaded(dump: &str, steps: &[Attempt<'_>], rehearsal: &mut Rehearsal) {
+    let check = check_of(dump);
+    let has = |is: fn(&Task) -> bool| steps.iter().any(|one| is(one.task));
+    let mut actions = steps.iter().filter_map(|one| match &one.step.work {
+        Work::Action(action) => Some((one.task, action)),
+        _ => None,
+    });
+    if has(Task::compares) {
+        rehearsal.compared.databases += 1;
+        rehearsal.compared.rows += actions.filter_map(|(_, action)| action.rows).sum::<u64>();
+        rehearsal.not_compared.push(left_out(&check, has(|task| matches!(task, Task::VerifyRows(_)))));
+    } else if has(|task| *task == Task::Whole)
+        && (has(|task| *task == Task::Server) || actions.any(|(_, action)| action.writes.is_some()))
+    {
+        // A database that becomes files is compared as it is loaded.
+        rehearsal.compared.databases += 1;
+    } else if has(|task| matches!(task, Task::Whole | Task::Load(_))) {
+        rehearsal.not_compared.push(format!("{check}: it was loaded; its dump has no results to compare"));
+    }
 }
 
 /// Describes which parts of a database were not compared, prefixed with `check`.
@@ -217,12 +252,6 @@ pub fn left_out(check: &str, has_rows: bool) -> String {
     }
 }
 
-/// Whether the step both loads and compares a file-based database. Such loads are marked repeatable.
-fn verifies_itself((step, _): &(&Step, &StepRecord)) -> bool {
-    let is_repeatable = matches!(&step.work, Work::Action(action) if action.repeatable);
-    step.id.ends_with(":load") && is_repeatable
-}
-
-fn why(known: &StepRecord) -> &str {
-    known.why.as_deref().unwrap_or(&known.state)
+fn why(known: &StepRecord) -> String {
+    known.why.clone().unwrap_or_else(|| known.state.to_string())
 }

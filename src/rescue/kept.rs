@@ -2,7 +2,7 @@
 //!
 //! Packages bring most of them back, but not the files that people have put there, so the report names them.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::browse::error::BrowseError;
 use crate::browse::reading::Reading;
@@ -11,28 +11,30 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
 use crate::rescue::file::kept_here;
 use crate::rescue::servers::inside;
+use crate::sys::exact_path::bytes_of;
 
 /// Directories whose contents are made by the kernel, at boot, or by Lifeboat.
 const NO_DATA: [&str; 5] = ["/.lifeboat", "/dev", "/proc", "/run", "/sys"];
 
 /// The files and directories in the sources of `part` that are left out on an installed system.
-pub fn paths(reading: &Reading<'_>, part: &Snapshot) -> Result<Vec<String>, BrowseError> {
-    let patterns = kept_here(&part.sources);
+pub fn paths(reading: &Reading<'_>, part: &Snapshot) -> Result<Vec<PathBuf>, BrowseError> {
+    let sources = part.source_paths();
+    let patterns = kept_here(&sources);
     // The patterns are built in, so they are valid.
     let rule = Patterns::new(&patterns).unwrap_or_default();
     let mut found = Vec::new();
     for pattern in patterns.iter().filter(|pattern| pattern.starts_with('/')) {
         let path = pattern.trim_end_matches("/*");
-        if NO_DATA.contains(&path) || !part.sources.iter().any(|source| Path::new(path).starts_with(source)) {
+        if NO_DATA.contains(&path) || !sources.iter().any(|source| Path::new(path).starts_with(source)) {
             continue;
         }
-        let above = Path::new(path).parent().map(Path::to_string_lossy).unwrap_or_default();
-        match inside(reading, part, &above)?.into_iter().find(|(other, _)| other == path) {
+        let above = Path::new(path).parent().unwrap_or(Path::new("/"));
+        match inside(reading, part, above)?.into_iter().find(|(other, _)| other == Path::new(path)) {
             Some((path, EntryKind::File)) => found.push(path),
             Some((path, EntryKind::Dir)) => {
                 let entries = inside(reading, part, &path)?.into_iter();
-                let (kept, restored): (Vec<_>, Vec<_>) = entries
-                    .partition(|(path, kind)| rule.covers(path.as_bytes(), 0, *kind == EntryKind::Dir));
+                let (kept, restored): (Vec<_>, Vec<_>) =
+                    entries.partition(|(path, kind)| rule.covers(bytes_of(path), 0, *kind == EntryKind::Dir));
                 if !restored.is_empty() {
                     found.extend(kept.into_iter().map(|(path, _)| path));
                 } else if !kept.is_empty() {

@@ -1,9 +1,11 @@
 //! Falls back to the newest intact version of each path that is damaged in the newest snapshot.
 
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 use crate::plan::error::PlanError;
 use crate::plan::forecast::Lost;
+use crate::repo::lookup::show;
 use crate::repo::snapshot::Snapshot;
 use crate::rescue::context::Context;
 use crate::rescue::error::RescueError;
@@ -14,6 +16,8 @@ use crate::restore::items::Action;
 use crate::restore::options::{RestoreOptions, Selection, literal_pattern};
 use crate::restore::plan::plan;
 use crate::restore::repository::{RepositorySource, origin_of};
+use crate::sys::error::show_path;
+use crate::sys::exact_path::{bytes_of, path_of};
 use crate::text::format;
 
 /// The check that finds damage.
@@ -34,7 +38,8 @@ pub fn parts(
     let mut parts = Vec::new();
     for (job, result) in jobs.iter().zip(results) {
         let is_its = |(id, _): &&Lost| job.parts.iter().any(|part| part.id == *id);
-        let mut wanted: BTreeSet<String> = lost.iter().filter(is_its).map(|(_, path)| path.clone()).collect();
+        let mut wanted: BTreeSet<PathBuf> =
+            lost.iter().filter(is_its).map(|(_, path)| path.clone()).collect();
         let mut told = Vec::new();
         for older in job.older.iter().take(SEARCHED_MAX) {
             if wanted.is_empty() {
@@ -54,13 +59,13 @@ pub fn parts(
                     format!("restored from the backup of {as_of}: later versions are damaged"),
                 ));
             }
-            let sources = found.into_iter().collect();
+            let sources = found.iter().map(|path| show_path(bytes_of(path))).collect();
             parts.push(Snapshot { sources, attachments: Vec::new(), ..(*older).clone() });
         }
         told.extend(wanted.into_iter().map(|path| (path, "no snapshot has an intact copy".to_owned())));
         result.more_findings += told.len().saturating_sub(NAMED_MAX) as u64;
         for (path, why) in told.into_iter().take(NAMED_MAX) {
-            result.find(Verdict::Damage, DAMAGED, path, why);
+            result.find(Verdict::Damage, DAMAGED, show(bytes_of(&path)), why);
         }
     }
     Ok(parts)
@@ -70,9 +75,9 @@ pub fn parts(
 fn whole(
     context: &Context<'_>,
     snapshot: &Snapshot,
-    wanted: &BTreeSet<String>,
-) -> Result<BTreeSet<String>, RescueError> {
-    let include = wanted.iter().map(|path| literal_pattern(path)).collect();
+    wanted: &BTreeSet<PathBuf>,
+) -> Result<BTreeSet<PathBuf>, RescueError> {
+    let include = wanted.iter().map(literal_pattern).collect();
     let options = RestoreOptions {
         selection: Selection { include, ..Selection::default() },
         ..RestoreOptions::new(context.scratch.join("nowhere"), context.scratch)
@@ -87,15 +92,13 @@ fn whole(
     };
     let (mut found, mut lost) = (BTreeSet::new(), Vec::new());
     planned.each(|path, action, _| {
-        let path = String::from_utf8_lossy(path).into_owned();
+        let path = path_of(path);
         if action == Action::Lost {
             lost.push(path);
         } else if wanted.contains(&path) {
             found.insert(path);
         }
     });
-    let is_below =
-        |lost: &String, path: &str| lost.strip_prefix(path).is_some_and(|rest| rest.starts_with('/'));
-    found.retain(|path| !lost.iter().any(|lost| is_below(lost, path)));
+    found.retain(|path| !lost.iter().any(|lost| lost.starts_with(path)));
     Ok(found)
 }

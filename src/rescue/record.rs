@@ -1,13 +1,20 @@
 //! The result of one recovery, real or rehearsed, as data: what was restored, compared, measured and found.
 
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
 use serde::{Deserialize, Serialize};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
+use crate::repo::lookup::show;
+use crate::sys::exact_path::{ExactPath, bytes_of};
 
-/// The start of a list of excluded patterns in [`Rehearsal::not_compared`].
-pub const MATCHES: &str = "what matches ";
+/// The name of the check that compares files.
+pub const FILES: &str = "files";
+/// Maximum number of exclude patterns listed in a summary.
+const PATTERNS_NAMED_MAX: usize = 5;
 
 /// One snapshot, or one plan, that was restored.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -27,12 +34,18 @@ pub struct Rehearsal {
     pub compared: Counts,
     /// Everything that was not compared, as sentences; never empty.
     pub not_compared: Vec<String>,
+    /// Shorter forms of sentences in `not_compared`, for the summary.
+    #[serde(skip)]
+    pub abridged: BTreeMap<String, String>,
+    /// The database files among `in_use`.
+    #[serde(skip)]
+    pub files_in_use: Vec<PathBuf>,
     /// Databases left untouched because they have been used since an earlier rescue restored them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub in_use: Vec<String>,
     /// Paths of the snapshots that a rescue did not restore, because the target's system keeps its own.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub not_restored: Vec<String>,
+    pub not_restored: Vec<ExactPath>,
     /// The age of the newest data when the drill began.
     pub rpo_seconds: u64,
     pub rpo_wanted_seconds: Option<u64>,
@@ -117,15 +130,127 @@ pub struct Finding {
     pub owner: String,
     /// The deadline for resolving the finding.
     pub due: Timestamp,
+    /// `what` for the program; a stored record has only the text.
+    #[serde(skip)]
+    pub subject: Subject,
+    /// `why` for the program; a stored record has only the text.
+    #[serde(skip)]
+    pub problem: Problem,
+}
+
+/// What a finding is about.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Subject {
+    /// A job, a step or an objective.
+    #[default]
+    Other,
+    /// A path in the snapshot.
+    Path(PathBuf),
+    /// The dump with this name.
+    Dump(String),
+}
+
+/// What is wrong, as far as the next step depends on it.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Problem {
+    #[default]
+    Other,
+    /// The job has no backup, and its configuration names no other repository.
+    NoBackup,
+    /// The path is a database server's data directory, of which there is no dump.
+    ServerFiles,
+    /// The path was not restored, because a program is using it.
+    Held,
+    /// This file at the target is a database that no rescue is known to have restored.
+    Taken(PathBuf),
+    /// Another dump loads a database of the same name into the same server.
+    Clash,
+    /// The server has databases of the dump, which was therefore not loaded. It lacks the `absent` ones.
+    Occupied { snapshot: SnapshotId, absent: Vec<String> },
+    /// These databases of the dump are not in the server.
+    Absent { snapshot: SnapshotId, databases: Vec<String> },
+    /// An earlier rescue loaded the dump, and what the server has cannot be confirmed.
+    Unconfirmed,
+    /// The database's programs are not on this machine.
+    NotInstalled,
+    /// The databases are loaded, but into the default tablespace.
+    Tablespaces,
+}
+
+/// The name of the check that loads and compares `dump`.
+pub fn check_of(dump: &str) -> String {
+    format!("database {dump}")
+}
+
+impl Finding {
+    /// `Drill::conclude` gives it an owner and a date.
+    pub fn new(verdict: Verdict, check: &str, what: impl Into<String>, why: impl Into<String>) -> Self {
+        Self {
+            verdict,
+            check: check.to_owned(),
+            what: what.into(),
+            why: why.into(),
+            owner: String::new(),
+            due: Timestamp::default(),
+            subject: Subject::Other,
+            problem: Problem::Other,
+        }
+    }
+
+    pub fn of_path(verdict: Verdict, path: &Path, why: impl Into<String>) -> Self {
+        let subject = Subject::Path(path.to_owned());
+        Self { subject, ..Self::new(verdict, FILES, show(bytes_of(path)), why) }
+    }
+
+    pub fn of_dump(verdict: Verdict, dump: &str, why: impl Into<String>) -> Self {
+        Self { subject: Subject::Dump(dump.to_owned()), ..Self::new(verdict, &check_of(dump), dump, why) }
+    }
+
+    pub fn because(self, problem: Problem) -> Self {
+        Self { problem, ..self }
+    }
+
+    pub fn is_about(&self, dump: &str) -> bool {
+        matches!(&self.subject, Subject::Dump(name) if name == dump)
+    }
 }
 
 impl Rehearsal {
-    /// Adds a finding; `Drill::conclude` gives it an owner and a date.
+    /// Adds a finding that is about neither a path nor a dump.
     pub fn find(&mut self, verdict: Verdict, check: &str, what: impl Into<String>, why: impl Into<String>) {
-        self.check(check);
-        let (owner, due) = (String::new(), Timestamp::default());
-        let (what, why) = (what.into(), why.into());
-        self.findings.push(Finding { verdict, check: check.to_owned(), what, why, owner, due });
+        self.add(Finding::new(verdict, check, what, why));
+    }
+
+    pub fn add(&mut self, finding: Finding) {
+        self.check(&finding.check);
+        self.findings.push(finding);
+    }
+
+    /// Whether this recovery uses the snapshot `id`.
+    pub fn uses(&self, id: SnapshotId) -> bool {
+        self.snapshots.iter().any(|tested| tested.id == id)
+    }
+
+    /// Records that `dump` is not loaded at all.
+    pub fn leave_out(&mut self, dump: &str, why: &str, problem: Problem) {
+        self.not_compared.push(check_of(dump));
+        self.add(Finding::of_dump(Verdict::Partial, dump, why).because(problem));
+    }
+
+    /// Records that files which match `patterns` were neither restored nor compared.
+    pub fn exclude(&mut self, patterns: &[&str]) {
+        let whole = format!("what matches {}", patterns.join(" "));
+        if patterns.len() > PATTERNS_NAMED_MAX {
+            let short = format!("what matches {} patterns, which the report lists", patterns.len());
+            self.abridged.insert(whole.clone(), short);
+        }
+        self.not_compared.extend((!patterns.is_empty()).then_some(whole));
+    }
+
+    /// Like `leave`, for a database file at the target.
+    pub fn leave_file(&mut self, file: PathBuf) {
+        self.leave(ExactPath(file.clone()).to_string());
+        self.files_in_use.push(file);
     }
 
     /// Records that the database `what` was skipped because it has been used since an earlier rescue.
@@ -177,7 +302,7 @@ impl Rehearsal {
             } else {
                 "nothing was compared: the snapshot has no files"
             };
-            self.find(Verdict::Partial, "files", self.name.clone(), why);
+            self.find(Verdict::Partial, FILES, self.name.clone(), why);
         }
     }
 }

@@ -4,12 +4,15 @@
 //! package has already created an empty instance there, which may be running, and the files of two instances
 //! must not be mixed.
 
+use std::path::{Path, PathBuf};
+
 use crate::browse::error::BrowseError;
-use crate::browse::ls;
 use crate::browse::path::SnapPath;
-use crate::browse::reading::Reading;
+use crate::browse::reading::{Reading, root_of};
+use crate::browse::walk::look_up;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
+use crate::sys::exact_path::{bytes_of, path_of};
 
 /// Usual locations of data directories, as (base path, depth below it).
 const PLACES: [(&str, usize); 3] = [("/var/lib/postgresql", 2), ("/var/lib/pgsql", 1), ("/var/lib/mysql", 0)];
@@ -17,10 +20,10 @@ const PLACES: [(&str, usize); 3] = [("/var/lib/postgresql", 2), ("/var/lib/pgsql
 const MARKS: [&str; 2] = ["PG_VERSION", "ibdata1"];
 
 /// The data directories in `snapshot`.
-pub fn directories(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<Vec<String>, BrowseError> {
+pub fn directories(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<Vec<PathBuf>, BrowseError> {
     let mut found = Vec::new();
     for (place, levels) in PLACES {
-        let mut level = vec![place.to_owned()];
+        let mut level = vec![PathBuf::from(place)];
         for _ in 0..levels {
             let inside: Result<Vec<_>, _> = level.iter().map(|dir| inside(reading, snapshot, dir)).collect();
             let dirs = inside?.into_iter().flatten().filter(|(_, kind)| *kind == EntryKind::Dir);
@@ -28,7 +31,7 @@ pub fn directories(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<Vec<Str
         }
         for dir in level {
             let entries = inside(reading, snapshot, &dir)?;
-            if MARKS.iter().any(|mark| entries.iter().any(|(path, _)| *path == format!("{dir}/{mark}"))) {
+            if MARKS.iter().any(|mark| entries.iter().any(|(path, _)| path.ends_with(mark))) {
                 found.push(dir);
             }
         }
@@ -36,22 +39,25 @@ pub fn directories(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<Vec<Str
     Ok(found)
 }
 
-/// The path and kind of each entry in `dir`; empty if `dir` does not exist.
+/// The path and kind of each entry in `dir`, or of `dir` itself if it is a file; empty if it does not exist.
 pub fn inside(
     reading: &Reading<'_>,
     snapshot: &Snapshot,
-    dir: &str,
-) -> Result<Vec<(String, EntryKind)>, BrowseError> {
-    let mut entries = Vec::new();
-    let mut see = |row: crate::browse::row::Row| {
-        entries.push((row.path, row.kind));
-        Ok(())
+    dir: &Path,
+) -> Result<Vec<(PathBuf, EntryKind)>, BrowseError> {
+    let list = || {
+        let root = root_of(snapshot)?;
+        let tree = match look_up(reading, &root, &SnapPath::parse(bytes_of(dir))?)? {
+            Some(entry) if entry.kind != EntryKind::Dir => return Ok(vec![(dir.to_owned(), entry.kind)]),
+            entry => entry.map_or(root, |entry| entry.chunks),
+        };
+        let entries = reading.tree(bytes_of(dir), &tree)?.into_iter();
+        Ok::<_, BrowseError>(entries.map(|entry| (dir.join(path_of(entry.name)), entry.kind)).collect())
     };
-    match ls::list(reading, snapshot, &SnapPath::parse(dir.as_bytes())?, false, &mut see) {
-        Ok(_) => Ok(entries),
+    match list() {
         // Unreadable directories are reported when they are restored.
-        Err(error) if error.is_partial() || matches!(error, BrowseError::NotFound { .. }) => Ok(entries),
-        Err(BrowseError::NotDirectory { .. }) => Ok(entries),
-        Err(error) => Err(error),
+        Err(error) if error.is_partial() => Ok(Vec::new()),
+        Err(BrowseError::NotFound { .. } | BrowseError::NotDirectory { .. }) => Ok(Vec::new()),
+        listed => listed,
     }
 }

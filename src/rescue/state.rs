@@ -1,13 +1,17 @@
 //! Unfinished rescues, as local files: `rescues/<id>.json` in the state directory. When a rescue ends, it
 //! leaves a signed record, like a drill, and its file is removed.
+//!
+//! What rescues have loaded into database servers is remembered for good, so that a repeated rescue loads
+//! exactly the rest.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
+use crate::plan::artefact::Step;
 use crate::rescue::error::RescueError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
 
@@ -17,8 +21,26 @@ const RESCUE_MAX_BYTES: u64 = 1 << 20;
 /// The file in the state directory that lists all fully loaded dumps.
 const LOADED: &str = "loaded.json";
 
+/// The file in the state directory with the dumps that are loaded in part.
+const PARTLY_LOADED: &str = "partly-loaded.json";
+
 /// A dump: its snapshot and its name.
 pub type Loading = (SnapshotId, String);
+/// The databases that are completely restored, by dump.
+pub type Restored = BTreeMap<Loading, BTreeSet<String>>;
+
+/// The dump that `step` works on.
+pub fn loading_of(step: &Step) -> Option<Loading> {
+    step.dump().map(|dump| (step.snapshot, dump.name.clone()))
+}
+
+/// What one run has loaded into servers.
+#[derive(Debug, Default)]
+pub struct Loads {
+    pub whole: BTreeSet<Loading>,
+    /// The other dumps that it began to load.
+    pub partly: Restored,
+}
 
 /// A rescue that has begun.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -47,14 +69,23 @@ impl Rescue {
         Ok(atomic_write(&self.file(state_dir), &text)?)
     }
 
-    /// Permanently records that `dumps` are fully loaded. Their databases may be in use from now on, so no
-    /// rescue may write to them again.
-    pub fn has_loaded(&mut self, dumps: &BTreeSet<Loading>, state_dir: &Path) -> Result<(), RescueError> {
+    /// Permanently records `loads`. Their databases may be in use from now on, so no rescue may write to them
+    /// again.
+    pub fn has_loaded(&mut self, loads: &Loads, state_dir: &Path) -> Result<(), RescueError> {
+        let dumps = &loads.whole;
         let mut all = loaded(state_dir);
         if !dumps.is_subset(&all) {
             all.extend(dumps.iter().cloned());
             let text = serde_json::to_vec(&all).map_err(RescueError::Encode)?;
             atomic_write(&state_dir.join(LOADED), &text)?;
+        }
+        let before = partly_loaded(state_dir);
+        let mut partly = before.clone();
+        partly.extend(loads.partly.clone());
+        partly.retain(|dump, _| !dumps.contains(dump));
+        if partly != before {
+            let text = serde_json::to_vec(&Vec::from_iter(partly)).map_err(RescueError::Encode)?;
+            atomic_write(&state_dir.join(PARTLY_LOADED), &text)?;
         }
         self.loading.retain(|dump| !dumps.contains(dump));
         self.save(state_dir)
@@ -74,6 +105,13 @@ pub fn loaded(state_dir: &Path) -> BTreeSet<Loading> {
     let read = read_bounded(&state_dir.join(LOADED), RESCUE_MAX_BYTES);
     // Losing the file is safe: an existing database is then treated as foreign and still left alone.
     read.ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default()
+}
+
+/// The dumps of which rescues on this machine have loaded only a part. Losing the file is safe, too.
+pub fn partly_loaded(state_dir: &Path) -> Restored {
+    let read = read_bounded(&state_dir.join(PARTLY_LOADED), RESCUE_MAX_BYTES).ok();
+    let pairs = read.and_then(|text| serde_json::from_slice::<Vec<(Loading, BTreeSet<String>)>>(&text).ok());
+    pairs.into_iter().flatten().collect()
 }
 
 /// All unfinished rescues, oldest first. Unreadable files are skipped.

@@ -11,6 +11,7 @@ use crate::browse::path::SnapPath;
 use crate::browse::reading::Reading;
 use crate::repo::snapshot::Snapshot;
 use crate::rescue::used::{file_of, paths};
+use crate::sys::exact_path::bytes_of;
 
 /// The snapshots that a rescue restores below `root`.
 pub struct Context<'a> {
@@ -21,33 +22,36 @@ pub struct Context<'a> {
 
 impl Context<'_> {
     /// Whether the database `file` and its logs contain only data from the snapshots. False if unsure.
-    pub fn is_unchanged(&self, file: &str) -> bool {
+    pub fn is_unchanged(&self, file: &Path) -> bool {
         let paths = paths(file, self.root);
         paths.first().is_some_and(|database| paths.iter().all(|path| self.is_backed_up(path, database)))
     }
 
-    fn is_backed_up(&self, path: &str, database: &str) -> bool {
+    fn is_backed_up(&self, path: &Path, database: &Path) -> bool {
         // SQLite's WAL index and Redis's AOF manifest hold no data.
-        if path != database && (path.ends_with("-shm") || path.ends_with(".manifest")) {
+        if path != database
+            && ["-shm", ".manifest"].iter().any(|end| bytes_of(path).ends_with(end.as_bytes()))
+        {
             return true;
         }
-        let real = file_of(&self.root.to_string_lossy(), path);
+        let real = file_of(self.root, path);
         if let Ok(mut entries) = fs::read_dir(&real) {
-            let inner = |entry: fs::DirEntry| format!("{path}/{}", entry.file_name().to_string_lossy());
+            let inner = |entry: fs::DirEntry| path.join(entry.file_name());
             return entries.all(|entry| entry.is_ok_and(|entry| self.is_backed_up(&inner(entry), database)));
         }
         let has = |snapshot: &&Snapshot| {
             let dumps = snapshot.attachments.iter();
-            let dumps = dumps.filter(|dump| dump.details.get("path").is_some_and(|own| own == database));
-            let dumps = dumps.filter_map(|dump| Some(format!("{}/{}", dump.path, dump.files.first()?.path)));
+            let dumps =
+                dumps.filter(|dump| dump.details.get("path").is_some_and(|own| Path::new(own) == database));
+            let dumps = dumps.filter_map(|dump| Some(Path::new(&dump.path).join(&dump.files.first()?.path)));
             dumps.chain([path.to_owned()]).any(|source| self.is_copy(&real, snapshot, &source))
         };
         matches!(fs::exists(&real), Ok(false)) || self.snapshots.iter().any(has)
     }
 
     /// Whether the file `real` is a complete or partial copy of `source`.
-    fn is_copy(&self, real: &str, snapshot: &Snapshot, source: &str) -> bool {
-        let (Ok(file), Ok(source)) = (File::open(real), SnapPath::parse(source.as_bytes())) else {
+    fn is_copy(&self, real: &Path, snapshot: &Snapshot, source: &Path) -> bool {
+        let (Ok(file), Ok(source)) = (File::open(real), SnapPath::parse(bytes_of(source))) else {
             return false;
         };
         let mut comparison = Comparison { file, matches: true };

@@ -12,7 +12,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::os::unix::fs::MetadataExt as _;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
@@ -20,17 +20,15 @@ use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::plan::artefact::{Plan, Step, Work};
 use crate::rescue::error::RescueError;
-use crate::rescue::record::{Finding, Rehearsal};
-use crate::rescue::state::Loading;
-use crate::rescue::whole::{FILES, database_of};
+use crate::rescue::record::{Finding, Problem, Rehearsal, Subject};
+use crate::rescue::state::{Loading, loading_of};
 use crate::restore::in_use::is_database;
+use crate::sys::exact_path::{ExactPath, bytes_of, path_of};
 use crate::sys::file::{atomic_write, read_bounded};
 
 /// The file with all marks, in the state directory.
 const RESTORED: &str = "restored.json";
 const RESTORED_MAX_BYTES: u64 = 16 << 20;
-/// Text that identifies the finding for a file skipped because a program was using it.
-pub const NOT_RESTORED: &str = "it was not restored";
 /// The finding about a database file that no rescue is known to have restored.
 pub const TAKEN: &str = "a database is there already, and may have newer data; it stays as it is";
 
@@ -38,8 +36,10 @@ pub const TAKEN: &str = "a database is there already, and may have newer data; i
 pub struct Kept {
     /// `HOST/JOB`.
     pub job: String,
-    /// The check to report as failed; `None` if an earlier rescue restored the database.
-    pub fails: Option<String>,
+    /// The dump that would have replaced the file; `None` if the snapshot has only the file.
+    pub dump: Option<String>,
+    /// Whether an earlier rescue has restored the database completely.
+    pub is_ours: bool,
 }
 
 /// The state in which rescues on this machine left one job in one target directory.
@@ -51,23 +51,26 @@ pub struct Mark {
     /// When the last rescue ended; `None` while a rescue is writing.
     until: Option<Timestamp>,
     /// Database files that were in use when the latest rescue began.
-    used: BTreeSet<String>,
+    used: BTreeSet<ExactPath>,
     /// Paths and dumps that were not restored completely.
-    lacks: BTreeSet<String>,
+    lacks: BTreeSet<ExactPath>,
     /// Database files that no rescue has restored.
     #[serde(default)]
-    taken: BTreeSet<String>,
+    taken: BTreeSet<ExactPath>,
 }
 
 impl Mark {
     /// The mark of `job` while it is being restored.
     fn of(job: &Rehearsal) -> Self {
-        let taken = job.findings.iter().filter(|finding| finding.why == TAKEN);
+        let taken = job.findings.iter().filter_map(|finding| match &finding.problem {
+            Problem::Taken(file) => Some(ExactPath(file.clone())),
+            _ => None,
+        });
         Self {
             job: job.name.clone(),
             target: job.target.clone(),
-            used: job.in_use.iter().cloned().collect(),
-            taken: taken.map(|finding| file_of(&job.target, &finding.what)).collect(),
+            used: job.files_in_use.iter().cloned().map(ExactPath).collect(),
+            taken: taken.collect(),
             ..Self::default()
         }
     }
@@ -77,20 +80,20 @@ impl Mark {
     }
 
     /// Whether this job has restored the database `file` completely, from `dump` if any.
-    fn has_restored(&self, file: &str, dump: Option<&str>) -> bool {
-        let lacks = |path: &String| Path::new(file).starts_with(file_of(&self.target, path));
+    fn has_restored(&self, file: &ExactPath, dump: Option<&str>) -> bool {
+        let lacks = |path: &ExactPath| path.is_absolute() && file.starts_with(file_of(&self.target, path));
         // An interrupted rescue may have left the file incomplete.
         (self.until.is_some() || self.used.contains(file))
             && !self.taken.contains(file)
             && match dump {
-                Some(name) => !self.lacks.contains(name),
+                Some(name) => !self.lacks.contains(&ExactPath(name.into())),
                 None => !self.lacks.iter().any(lacks),
             }
     }
 
     /// Whether the database `file` may have data that no rescue has written.
-    fn is_used(&self, file: &str, is_unchanged: &dyn Fn(&str) -> bool) -> bool {
-        let has_changed = |until| changed(file.as_ref()).is_some_and(|time| time > until);
+    fn is_used(&self, file: &ExactPath, is_unchanged: &dyn Fn(&Path) -> bool) -> bool {
+        let has_changed = |until| changed(file).is_some_and(|time| time > until);
         self.used.contains(file)
             || self.taken.contains(file)
             || self.until.map_or_else(|| !is_unchanged(file), has_changed)
@@ -98,24 +101,27 @@ impl Mark {
 }
 
 /// The database that `file` belongs to, if any. Redis's AOF directory is treated as one database.
-fn database(file: &str) -> Option<&str> {
-    let path = Path::new(file);
-    match path.parent().filter(|parent| parent.ends_with("appendonlydir")) {
-        Some(logs) => logs.to_str(),
-        None => {
-            let logged = ["-wal", "-journal"].into_iter().filter_map(|end| file.strip_suffix(end));
-            [file].into_iter().chain(logged).find(|file| is_database(Path::new(file)))
-        }
+fn database(file: &Path) -> Option<PathBuf> {
+    if let Some(logs) = file.parent().filter(|parent| parent.ends_with("appendonlydir")) {
+        return Some(logs.to_owned());
     }
+    let logged =
+        ["-wal", "-journal"].into_iter().filter_map(|end| bytes_of(file).strip_suffix(end.as_bytes()));
+    [file.to_owned()].into_iter().chain(logged.map(path_of)).find(|file| is_database(file))
+}
+
+/// `file` with `end` added to its name.
+fn beside(file: &Path, end: &str) -> PathBuf {
+    path_of([bytes_of(file), end.as_bytes()].concat())
 }
 
 /// The latest ctime of the database `file` and its logs.
 fn changed(file: &Path) -> Option<Timestamp> {
     let mut all = vec![file.to_owned()];
-    all.extend(["-wal", "-journal"].map(|end| PathBuf::from(format!("{}{end}", file.display()))));
+    all.extend(["-wal", "-journal"].map(|end| beside(file, end)));
     if is_redis(file) {
-        let beside = fs::read_dir(file.parent()?).into_iter().flatten().flatten().map(|entry| entry.path());
-        for log in beside.filter(|path| path.to_string_lossy().contains("/appendonly")) {
+        let near = fs::read_dir(file.parent()?).into_iter().flatten().flatten().map(|entry| entry.path());
+        for log in near.filter(|path| path.to_string_lossy().contains("/appendonly")) {
             all.extend(fs::read_dir(&log).into_iter().flatten().flatten().map(|entry| entry.path()));
             all.push(log);
         }
@@ -132,61 +138,62 @@ pub fn find(
     plan: &Plan,
     jobs: &[Rehearsal],
     state_dir: &Path,
-    is_unchanged: &dyn Fn(&str) -> bool,
-) -> BTreeMap<String, Kept> {
-    let (marks, mut found) = (read(state_dir), BTreeMap::new());
-    let mut look = |id: SnapshotId, files: &[String], dump: Option<&str>| {
-        let Some(job) = jobs.iter().find(|job| job.snapshots.iter().any(|own| own.id == id)) else { return };
+    is_unchanged: &dyn Fn(&Path) -> bool,
+) -> BTreeMap<PathBuf, Kept> {
+    let (marks, mut found) = (read(state_dir), BTreeMap::<PathBuf, Kept>::new());
+    let mut look = |id: SnapshotId, file: &Path, dump: Option<&str>| {
+        let Some(job) = jobs.iter().find(|job| job.uses(id)) else { return };
+        let Some(file) = database(file).map(ExactPath) else { return };
         let mark = marks.iter().find(|mark| mark.is_of(job));
-        let all = files.iter().filter_map(|file| database(file));
-        for file in all.filter(|file| mark.is_none_or(|mark| mark.is_used(file, is_unchanged))) {
-            let is_ours = mark.is_some_and(|mark| mark.has_restored(file, dump));
-            let check = dump.map_or(FILES.to_owned(), |name| format!("database {name}"));
-            // A dump takes precedence over a plain copy of the same file.
-            if dump.is_some() || !found.contains_key(file) {
-                found.insert(
-                    file.to_owned(),
-                    Kept { job: job.name.clone(), fails: (!is_ours).then_some(check) },
-                );
-            }
+        // A dump takes precedence over a plain copy of the same file.
+        let is_new = dump.is_some() || !found.contains_key(&file.0);
+        if is_new && mark.is_none_or(|mark| mark.is_used(&file, is_unchanged)) {
+            let is_ours = mark.is_some_and(|mark| mark.has_restored(&file, dump));
+            found.insert(file.0, Kept { job: job.name.clone(), dump: dump.map(str::to_owned), is_ours });
         }
     };
     for step in &plan.content.steps {
+        let dump = step.dump().map(|dump| dump.name.as_str());
         match &step.work {
-            Work::Files(files) => look(step.snapshot, &files.overwritten, None),
-            Work::Action(action) => look(step.snapshot, action.writes.as_slice(), database_of(step)),
+            Work::Files(files) => files.overwritten.iter().for_each(|file| look(step.snapshot, file, None)),
+            Work::Action(action) => {
+                action.writes.iter().for_each(|file| look(step.snapshot, Path::new(file), dump))
+            }
             Work::Verify(_) => {}
         }
     }
     // Also check files in use: a database's log may have changed even if its main file has not.
     for (id, used) in &plan.forecast.in_use {
-        look(*id, &[file_of(&plan.content.target.root, &used.below)], None);
+        look(*id, &file_of(&plan.content.target.root, &used.below), None);
     }
     found
 }
 
-/// The path of `below`, which starts with `/`, under `root`.
-pub fn file_of(root: &str, below: &str) -> String {
-    format!("{}{below}", root.trim_end_matches('/'))
+/// The place under `root` of `below`, a path in a snapshot.
+pub fn file_of(root: impl AsRef<Path>, below: &Path) -> PathBuf {
+    root.as_ref().components().chain(below.components().filter(|name| *name != Component::RootDir)).collect()
+}
+
+/// The path in a snapshot of `file`, which is under `root`.
+pub fn path_in(root: &Path, file: &Path) -> Option<PathBuf> {
+    file.strip_prefix(root).ok().map(|below| Path::new("/").join(below))
 }
 
 /// The dumps that `plan` would write to one of the `used` files.
-pub fn dumps(plan: &Plan, used: &BTreeMap<String, Kept>) -> BTreeSet<Loading> {
+pub fn dumps(plan: &Plan, used: &BTreeMap<PathBuf, Kept>) -> BTreeSet<Loading> {
     let writes = |step: &&Step| match &step.work {
-        Work::Action(action) => action.writes.as_ref().is_some_and(|file| used.contains_key(file)),
+        Work::Action(action) => action.writes.as_ref().is_some_and(|file| used.contains_key(Path::new(file))),
         _ => false,
     };
     let steps = plan.content.steps.iter().filter(writes);
-    steps.filter_map(|step| Some((step.snapshot, database_of(step)?.to_owned()))).collect()
+    steps.filter_map(loading_of).collect()
 }
 
 /// The paths in a snapshot, restored to `root`, of the database `file` and everything that belongs to it.
-pub fn paths(file: &str, root: &Path) -> Vec<String> {
-    let Ok(below) = Path::new(file).strip_prefix(root) else { return Vec::new() };
-    let below = Path::new("/").join(below);
-    let ends = ["", "-wal", "-shm", "-journal"].map(|end| format!("{}{end}", below.display()));
-    let logs =
-        ["appendonlydir", "appendonly.aof"].map(|name| below.with_file_name(name).display().to_string());
+pub fn paths(file: &Path, root: &Path) -> Vec<PathBuf> {
+    let Some(below) = path_in(root, file) else { return Vec::new() };
+    let ends = ["", "-wal", "-shm", "-journal"].map(|end| beside(&below, end));
+    let logs = ["appendonlydir", "appendonly.aof"].map(|name| below.with_file_name(name));
     ends.into_iter().chain(logs.into_iter().filter(|_| is_redis(&below))).collect()
 }
 
@@ -214,12 +221,16 @@ pub fn end(jobs: &[Rehearsal], now: Timestamp, state_dir: &Path) -> Result<(), R
     let mut marks = read(state_dir);
     for job in jobs {
         marks.retain(|mark| !mark.is_of(job));
-        let is_lacking = |one: &&Finding| match one.check.as_str() {
-            FILES => one.why.contains(NOT_RESTORED) || !Path::new(&file_of(&job.target, &one.what)).exists(),
-            check => check.starts_with("database "),
+        let lacking = |finding: &Finding| match &finding.subject {
+            Subject::Path(path)
+                if finding.problem == Problem::Held || !file_of(&job.target, path).exists() =>
+            {
+                Some(path.clone())
+            }
+            Subject::Dump(name) => Some(name.into()),
+            _ => None,
         };
-        let lacking = job.findings.iter().filter(is_lacking);
-        let lacks = lacking.map(|finding| finding.what.clone()).collect();
+        let lacks = job.findings.iter().filter_map(lacking).map(ExactPath).collect();
         marks.push(Mark { until: Some(now), lacks, ..Mark::of(job) });
     }
     write(&marks, state_dir)

@@ -1,17 +1,16 @@
 //! The recovery of one whole snapshot: its name, and the components that restore it.
 
-use crate::plan::artefact::Step;
 use crate::plan::build;
+use crate::plan::file::model::{Component, OnFailure};
 use crate::repo::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::choose::{host_of, series};
 use crate::repo::snapshot::Snapshot;
 use crate::rescue::record::{Rehearsal, Tested, Verdict};
+use crate::sys::error::show_path;
+use crate::sys::exact_path::{ExactPath, bytes_of};
 
-/// Component names: `FILES` restores files; `DATABASE` prefixes components that load a database.
-pub const FILES: &str = "files";
-pub const DATABASE: &str = "database-";
 /// Where a snapshot stores attachments, as opposed to the machine's own files.
-const ATTACHMENTS: &str = "/.lifeboat/";
+const ATTACHMENTS: &str = "/.lifeboat";
 
 /// `HOST/JOB`, or the series name for a backup without a job.
 pub fn name_of(snapshot: &Snapshot) -> String {
@@ -32,53 +31,78 @@ pub fn is_selected(name: &str, snapshot: &Snapshot) -> bool {
 /// A rehearsal of `snapshot` that has not started.
 pub fn of_nothing(snapshot: &Snapshot) -> Rehearsal {
     let tested = Tested { id: snapshot.id, host: snapshot.host.clone(), time: snapshot.time };
-    let (name, plan) = (name_of(snapshot), plan_text(snapshot).1);
+    let (name, plan) = (name_of(snapshot), fingerprint(snapshot));
     Rehearsal { name, job: snapshot.job.clone(), plan, snapshots: vec![tested], ..Rehearsal::default() }
 }
 
-/// Components that restore all of `snapshot`: its files, then each database. Their names end with `suffix`.
-pub fn components(snapshot: &Snapshot, suffix: &str) -> String {
-    // A JSON string is a valid TOML string.
-    let quoted = |text: &str| serde_json::Value::from(text).to_string();
-    let mut components = String::new();
-    // Dumps are loaded, so they are not written as files too.
-    let is_file = |source: &&String| !source.starts_with(ATTACHMENTS);
-    let sources: Vec<&String> = snapshot.sources.iter().filter(is_file).collect();
-    if !sources.is_empty() {
-        let is_all = sources.iter().any(|source| !source.starts_with('/'));
-        let paths =
-            if is_all { vec![quoted("/")] } else { sources.iter().map(|path| quoted(path)).collect() };
-        let paths = paths.join(", ");
-        components = format!(
-            "[component.\"{FILES}{suffix}\"]\nkind = \"files\"\nowners = \"numeric\"\npaths = [{paths}]\n"
-        );
+/// The paths that a recovery of `snapshot` restores as files. Dumps are loaded, and not written as files too.
+fn paths(snapshot: &Snapshot) -> Vec<ExactPath> {
+    let mut sources = snapshot.source_paths();
+    sources.retain(|source| !source.parent().is_some_and(|above| above.starts_with(ATTACHMENTS)));
+    if sources.iter().any(|source| source.is_relative()) {
+        sources = vec!["/".into()];
     }
-    let needs =
-        if components.is_empty() { String::new() } else { format!("needs = [\"{FILES}{suffix}\"]\n") };
-    for (number, one) in snapshot.attachments.iter().enumerate().filter(|(_, one)| one.kind == KIND_DATABASE)
-    {
-        components.push_str(&format!(
-            "[component.\"{DATABASE}{number}{suffix}\"]\nkind = \"databases\"\non_failure = \"continue\"\n\
-             {needs}only = [{}]\n",
-            quoted(&one.name)
-        ));
-    }
-    components
+    sources.into_iter().map(ExactPath).collect()
 }
 
-/// Returns a plan file that restores all of `snapshot` (`None` if there is nothing to restore), and a hash
-/// for detecting changes to the plan.
-pub fn plan_text(snapshot: &Snapshot) -> (Option<String>, String) {
-    let components = components(snapshot, "");
-    let versions = snapshot.attachments.iter().filter_map(|one| one.version.as_deref());
-    let basis = build::hash(&versions.fold(components.clone(), |text, version| text + version));
-    // `built` replaces this placeholder with the real root.
-    let target = "[target]\nkind = \"sandbox\"\nroot = \"/drill\"\n";
-    let head = format!(
-        "schema = \"lifeboat.plan-file/1\"\nname = \"drill\"\nsnapshot = \"{}\"\n{target}",
-        snapshot.id
-    );
-    ((!components.is_empty()).then(|| head + &components), basis)
+/// The dumps of `snapshot`, each with its place among the attachments.
+fn dumps(snapshot: &Snapshot) -> impl Iterator<Item = (usize, &Attachment)> {
+    snapshot.attachments.iter().enumerate().filter(|(_, one)| one.kind == KIND_DATABASE)
+}
+
+/// Whether `snapshot` has files or dumps to restore.
+pub fn has_data(snapshot: &Snapshot) -> bool {
+    !paths(snapshot).is_empty() || dumps(snapshot).next().is_some()
+}
+
+/// The components that restore all of one snapshot, each with its name.
+pub struct Components<'a> {
+    pub files: Option<(String, Component)>,
+    /// One for each dump; they wait for the files.
+    pub dumps: Vec<(String, Component, &'a Attachment)>,
+}
+
+impl<'a> Components<'a> {
+    /// The names of the components end with `suffix`.
+    pub fn of(snapshot: &'a Snapshot, suffix: &str) -> Self {
+        let new = |kind: &str, needs: Option<&String>| Component {
+            snapshot: Some(snapshot.id.to_string()),
+            ..Component::new(kind, needs)
+        };
+        let paths = paths(snapshot);
+        let name = (!paths.is_empty()).then(|| format!("files{suffix}"));
+        let load = |(number, dump): (usize, &'a Attachment)| {
+            let (only, on_failure) = (vec![dump.name.clone()], Some(OnFailure::Continue));
+            let component = Component { only, on_failure, ..new("databases", name.as_ref()) };
+            (format!("database-{number}{suffix}"), component, dump)
+        };
+        let dumps = dumps(snapshot).map(load).collect();
+        let files = Component { paths, owners: Some("numeric".into()), ..new("files", None) };
+        Self { files: name.map(|name| (name, files)), dumps }
+    }
+}
+
+/// A hash of what a recovery of `snapshot` involves; a job needs a new drill when it changes.
+///
+/// Signed records of drills hold this hash, so the text that is hashed must stay as it is. Nothing reads it.
+pub fn fingerprint(snapshot: &Snapshot) -> String {
+    let json = |text: &str| serde_json::Value::from(text).to_string();
+    let paths: Vec<String> = paths(snapshot).iter().map(|path| json(&show_path(bytes_of(path)))).collect();
+    let (mut text, mut needs) = (String::new(), "");
+    if !paths.is_empty() {
+        let paths = paths.join(", ");
+        text = format!("[component.\"files\"]\nkind = \"files\"\nowners = \"numeric\"\npaths = [{paths}]\n");
+        needs = "needs = [\"files\"]\n";
+    }
+    for (number, dump) in dumps(snapshot) {
+        text += &format!(
+            "[component.\"database-{number}\"]\nkind = \"databases\"\non_failure = \"continue\"\n\
+             {needs}only = [{}]\n",
+            json(&dump.name)
+        );
+    }
+    text.extend(snapshot.attachments.iter().filter_map(|one| one.version.as_deref()));
+    build::hash(&text)
 }
 
 /// Records the data that the backup left out of `attachment`. The finding belongs to the backup rather than
@@ -92,9 +116,4 @@ pub fn note_incomplete(attachment: &Attachment, rehearsal: &mut Rehearsal) {
             format!("the backup is incomplete: {gap}"),
         );
     }
-}
-
-/// The dump that `step` loads, from an id such as `databases/database:main:load:shop`.
-pub fn database_of(step: &Step) -> Option<&str> {
-    step.id.split_once("/database:")?.1.split(':').next()
 }

@@ -158,6 +158,29 @@ pub enum StepEnd {
     Skipped,
 }
 
+/// Why a step was skipped.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum Skip {
+    /// A step that it needs failed, or was blocked itself.
+    Blocked,
+    /// Its `when` is false.
+    Condition,
+    /// It has `drill = "skip"`.
+    Drill,
+}
+
+impl Skip {
+    /// Decodes the `error` of a skipped step in a journal that has no `skip`. These words are stored data.
+    pub fn of_older(error: &str) -> Self {
+        match error {
+            "this is a drill" => Skip::Drill,
+            _ if error.starts_with("it needs ") => Skip::Blocked,
+            _ => Skip::Condition,
+        }
+    }
+}
+
 impl StepEnd {
     pub fn as_str(self) -> &'static str {
         match self {
@@ -277,6 +300,9 @@ pub enum Record {
         /// The person who decided the outcome.
         #[serde(default, skip_serializing_if = "Option::is_none")]
         by: Option<String>,
+        /// Why the step was skipped. Older journals have only `error`.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        skip: Option<Skip>,
     },
     /// The run has stopped until a person resumes it.
     Halted {

@@ -15,6 +15,8 @@ use crate::sys::command::Invocation;
 pub struct Message {
     /// An idempotency key: a message submitted twice is sent only once.
     pub id: String,
+    /// The run that sends it.
+    pub run: String,
     /// Contacts, groups or channels.
     pub to: Vec<String>,
     pub title: String,

@@ -8,10 +8,7 @@ use serde_json::{Value, json};
 use crate::base::time::Timestamp;
 use crate::runbook::model::Action;
 use crate::runbook::read;
-use crate::runbook::record::{Answer, Ask, Entry, Header, OperatorAction, Record, RunEnd, StepEnd};
-
-/// The recorded reason for skipping a step with `drill = "skip"`.
-pub const SKIPPED_IN_DRILL: &str = "this is a drill";
+use crate::runbook::record::{Answer, Ask, Entry, Header, OperatorAction, Record, RunEnd, Skip, StepEnd};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
@@ -57,6 +54,7 @@ pub struct StepState {
     pub status: Option<i64>,
     /// Why the step failed or was skipped.
     pub error: Option<String>,
+    pub skip: Option<Skip>,
     /// The person who decided the step's outcome.
     pub by: Option<String>,
     /// Time spent waiting for people.
@@ -187,13 +185,15 @@ impl RunState {
                 known.error = Some(why.clone());
             }),
             Record::Settled { .. } | Record::PassedOver { .. } => {}
-            Record::Ended { step, end, output, status, error, by } => self.change(step, |known| {
+            Record::Ended { step, end, output, status, error, by, skip } => self.change(step, |known| {
                 if let Some(asked) = &known.asked {
                     known.people = between(asked.first, time);
                 }
                 (known.progress, known.ended) = (Progress::Ended(*end), Some(time));
                 (known.output, known.status) = (output.clone(), *status);
                 (known.error, known.by) = (error.clone(), by.clone());
+                let older = error.as_deref().filter(|_| *end == StepEnd::Skipped).map(Skip::of_older);
+                known.skip = skip.or(older);
             }),
             Record::Halted { step, why } => self.halted = Some((step.clone(), why.clone())),
             Record::RollingBack { step } => self.rolling_back = Some(step.clone()),
@@ -306,8 +306,7 @@ fn declared(header: &Header, path: &str) -> Option<(&'static str, &'static str)>
 impl StepState {
     /// Whether the step was skipped because a dependency failed.
     pub fn is_blocked(&self) -> bool {
-        self.progress == Progress::Ended(StepEnd::Skipped)
-            && self.error.as_ref().is_some_and(|why| why.starts_with("it needs "))
+        self.progress == Progress::Ended(StepEnd::Skipped) && self.skip == Some(Skip::Blocked)
     }
 
     fn new(kind: &str, title: &str, phase: &str, time: Timestamp) -> Self {
@@ -324,6 +323,7 @@ impl StepState {
             output: Value::Null,
             status: None,
             error: None,
+            skip: None,
             by: None,
             people: Duration::ZERO,
             repeated: None,

@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::sys::child::Ending;
 use crate::sys::command::Finished;
+use crate::system::database::task::{DumpTask, Task};
 use crate::system::rebuild::rewrite::Rewrite;
 
 /// Path prefix for an action's temporary files and mounts.
@@ -36,6 +37,9 @@ pub struct Action {
     pub title: String,
     /// The part of the machine that this action restores.
     pub stage: Stage,
+    /// The dump that this action works on, and what it does with it. It is stored as `id`.
+    #[serde(skip)]
+    pub dump: Option<DumpTask>,
     pub operation: Operation,
     /// Tests whether the action is already done. Runs after an interruption and before any volatile action.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -89,6 +93,7 @@ impl Action {
             id: id.into(),
             title: title.into(),
             stage,
+            dump: None,
             operation: operation.into(),
             check: None,
             destroys: Vec::new(),
@@ -101,6 +106,11 @@ impl Action {
             after: Vec::new(),
             fallback: None,
         }
+    }
+
+    /// What this action does with its dump, if it has one.
+    pub fn task(&self) -> Option<&Task> {
+        self.dump.as_ref().map(|dump| &dump.task)
     }
 
     /// The fallback action, if `has_failed` is true for the action that triggers it.

@@ -2,7 +2,7 @@
 //!
 //! It does what `drill` rehearses, without the sandbox, and accepts the same names.
 
-mod again;
+mod advice;
 mod ask;
 mod damaged;
 mod hosts;
@@ -53,7 +53,7 @@ Examples:
 ///
 /// After an interruption, the same command continues. It compares everything again, rows of databases
 /// included, and restores what is missing or differs by then. A database that an earlier rescue has restored
-/// is never overwritten once people use it, and the report names it.
+/// is never overwritten once people use it, and the report names it. A database that failed is loaded.
 ///
 /// Exit status 0 only if every job was restored completely; 3 if something is missing or could not be
 /// compared, 4 if something was restored incorrectly, 5 if an objective was missed, 13 if it waits for a
@@ -158,13 +158,13 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
         context.settings()?.repository.values().any(|one| Path::new(&one.url) == Path::new(&url));
     let confirmed: Vec<String> = args.confirm.iter().cloned().collect();
     let mut drill = hosts::execute(&mut rescue, (hosts, is_new), &confirmed, context, &indexed)?;
-    drill.rehearsals.iter_mut().for_each(|job| show::annotate(job, &asked.snapshot_list));
+    drill.rehearsals.iter_mut().for_each(|job| advice::annotate(job, &asked.snapshot_list));
     drill.conclude(&operator(None), SystemClock.now());
     finish::keep(&mut drill, indexed.repository(), &state_dir, context)?;
     rescue.remove(&state_dir)?;
     if is_configured && asked.target == Path::new("/") {
         bootstrap::keep_address(&url, context)?;
     }
-    show::next(&drill, &asked.snapshot_list, context, &indexed)?;
+    advice::next(&drill, &asked.snapshot_list, context, &indexed)?;
     Ok(Some(drill))
 }

@@ -17,7 +17,7 @@ use crate::repo::choose::name::SnapshotName;
 use crate::repo::choose::{host_of, series};
 use crate::repo::snapshot::Snapshot;
 use crate::rescue::record::{Rehearsal, Verdict};
-use crate::rescue::whole::{name_of, plan_text};
+use crate::rescue::whole::{fingerprint, name_of};
 use crate::text::table::{Shrink, Table};
 use crate::text::{escape, format};
 
@@ -93,7 +93,7 @@ fn due(context: &Context, drills: &[Drill], snapshots: &[Snapshot]) -> Vec<Strin
     let why = |snapshot: &Snapshot| {
         let name = name_of(snapshot);
         let (drill, rehearsal) = last(drills, &name)?;
-        let why = due_now(context, drill, rehearsal, Some(&plan_text(snapshot).1))?;
+        let why = due_now(context, drill, rehearsal, Some(&fingerprint(snapshot)))?;
         Some(format!("{} ({why})", escape::text(&name)))
     };
     newest.filter_map(why).collect()

@@ -14,6 +14,7 @@ use crate::repo::choose::name::{Base, Filter, SnapshotName};
 use crate::repo::choose::{self, Chosen, SnapshotList, Unreadable};
 use crate::repo::snapshot::{Snapshot, SnapshotError};
 use crate::repo::tree::EntryKind;
+use crate::sys::exact_path::bytes_of;
 
 /// Like `repo::choose`, but skips snapshots whose root is unreadable, unless `name` is an id.
 pub fn choose(
@@ -79,11 +80,11 @@ pub fn leave_unreadable(
 fn look_at(reading: &Reading<'_>, snapshot: &Snapshot) -> Result<(), BrowseError> {
     let root = root_of(snapshot)?;
     reading.tree(b"", &root)?;
-    let dumps = snapshot.attachments.iter().map(|one| &one.path);
-    for path in snapshot.sources.iter().chain(dumps).filter(|path| path.starts_with('/')) {
-        match look_up(reading, &root, &SnapPath::parse(path.as_bytes())?) {
+    let dumps = snapshot.attachments.iter().map(|one| one.path.clone().into());
+    for path in snapshot.source_paths().into_iter().chain(dumps).filter(|path| path.is_absolute()) {
+        match look_up(reading, &root, &SnapPath::parse(bytes_of(&path))?) {
             Ok(Some(entry)) if entry.kind == EntryKind::Dir => {
-                reading.tree(path.as_bytes(), &entry.chunks)?;
+                reading.tree(bytes_of(&path), &entry.chunks)?;
             }
             // An absent path is not damage: the snapshot records its own missing sources.
             Ok(_) | Err(BrowseError::NotFound { .. } | BrowseError::NotDirectory { .. }) => {}

@@ -51,6 +51,8 @@ pub(super) struct Rule {
     /// Set once the rule has matched anything; shared by its clones.
     matched: Arc<AtomicBool>,
     pub glob: Glob,
+    /// The only path that matches, relative to the top, where `glob` cannot spell all of its bytes.
+    pub exact: Option<Vec<u8>>,
 }
 
 impl Rule {
@@ -89,8 +91,18 @@ impl Rule {
             .case_insensitive(ignore_case)
             .build()
             .map_err(|error| error.kind().to_string())?;
-        let (spelling, matched) = (text.into(), Arc::default());
-        Ok(Self { text: text.into(), origin, re_includes, dirs_only, spelling, ignore_case, matched, glob })
+        let (spelling, matched, exact) = (text.into(), Arc::default(), None);
+        Ok(Self {
+            text: text.into(),
+            origin,
+            re_includes,
+            dirs_only,
+            spelling,
+            ignore_case,
+            matched,
+            glob,
+            exact,
+        })
     }
 
     /// A copy of the rule for another spelling of its path.

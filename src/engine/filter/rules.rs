@@ -40,6 +40,7 @@ impl RuleSet {
         let mut matches = Vec::new();
         self.set.matches_candidate_into(&Candidate::from_bytes(path), &mut matches);
         matches.retain(|index| is_dir || !self.rules[*index].dirs_only);
+        matches.retain(|index| self.rules[*index].exact.as_ref().is_none_or(|exact| exact == path));
         matches.iter().for_each(|index| self.rules[*index].note_match());
         matches.last().copied()
     }

@@ -1,13 +1,15 @@
 //! Patterns for entries of a snapshot: which ones a restore selects, leaves out or compares.
 //!
 //! The syntax is the same as for a backup. A leading slash anchors a pattern to the snapshot's `/`, or to the
-//! directory being restored.
+//! directory being restored. One more form names a single path by its bytes: `escaped:/B\xfcro`.
 
 use std::sync::Arc;
 
 use crate::filter::options::{FilterOptions, compile, parse_rules};
+use crate::filter::pattern::Rule;
 use crate::filter::reason::FilterError;
 use crate::filter::rules::RuleSet;
+use crate::sys::exact_path::{bytes_of, unescape};
 
 /// Compiled patterns; the last match wins.
 #[derive(Clone, Debug, Default)]
@@ -15,8 +17,8 @@ pub struct Patterns(Arc<RuleSet>);
 
 impl Patterns {
     pub fn new(texts: &[String]) -> Result<Self, FilterError> {
-        let options = FilterOptions { exclude: texts.to_vec(), ..FilterOptions::default() };
-        Ok(Self(compile(parse_rules(&options)?)?))
+        let rules: Vec<Vec<Rule>> = texts.iter().map(|text| rules_of(text)).collect::<Result<_, _>>()?;
+        Ok(Self(compile(rules.concat())?))
     }
 
     pub fn is_empty(&self) -> bool {
@@ -42,6 +44,20 @@ impl Patterns {
     pub fn unmatched(&self) -> Vec<String> {
         self.0.unmatched(|rule| !rule.re_includes)
     }
+}
+
+fn rules_of(text: &str) -> Result<Vec<Rule>, FilterError> {
+    let parse =
+        |text: String| parse_rules(&FilterOptions { exclude: vec![text], ..FilterOptions::default() });
+    let Some(path) = unescape(text).filter(|path| path.is_absolute()) else { return parse(text.to_owned()) };
+    let names = bytes_of(&path).split(|byte| *byte == b'/').filter(|name| !name.is_empty());
+    let names: Vec<&[u8]> = names.collect();
+    // The glob only finds the paths of the same depth; `exact` decides.
+    let mut rules = parse("/*".repeat(names.len()))?;
+    for rule in &mut rules {
+        (rule.text, rule.exact) = (text.into(), Some(names.join(&b'/')));
+    }
+    Ok(rules)
 }
 
 #[cfg(test)]

@@ -3,6 +3,7 @@
 use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
 use std::error::Error as _;
+use std::path::PathBuf;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -25,6 +26,7 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::refetch::{Unread, get_verified};
+use crate::sys::exact_path::from_shown;
 use crate::sys::parallel;
 
 /// Minimum number of concurrent snapshot reads: each costs a round trip to the store.
@@ -100,6 +102,16 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
+    /// The paths of `sources`, which the record holds in escaped form.
+    pub fn source_paths(&self) -> Vec<PathBuf> {
+        self.sources.iter().map(|shown| from_shown(shown)).collect()
+    }
+
+    /// The paths of `missing`, which the record holds in escaped form.
+    pub fn missing_paths(&self) -> Vec<PathBuf> {
+        self.missing.iter().map(|shown| from_shown(shown)).collect()
+    }
+
     /// Returns `(since, number)`: when the machine started numbering, in Unix seconds, and this snapshot's
     /// number. Among snapshots with the same `since`, the number gives the true order regardless of the
     /// clock.

@@ -1,5 +1,7 @@
 //! Errors that abort a restore. Problems with individual files go in the `summary` instead.
 
+use std::path::PathBuf;
+
 use crate::base::error_kind::ErrorKind;
 use crate::filter::FilterError;
 use crate::repo::lookup::Missing;
@@ -12,9 +14,9 @@ use crate::sys::error::SysError;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InUse {
     /// The database's path below the target, starting with `/`; empty if the target is inside the database.
-    pub below: String,
+    pub below: PathBuf,
     /// The paths that must be left alone: `below` and its companion files.
-    pub paths: Vec<String>,
+    pub paths: Vec<PathBuf>,
     /// A human-readable description of the program, its process and the database.
     pub what: String,
     /// The action that the user must take before the file can be restored.

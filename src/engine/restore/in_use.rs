@@ -15,6 +15,7 @@ use crate::restore::error::InUse;
 use crate::restore::old_logs;
 use crate::restore::plan::RestorePlan;
 use crate::sys::error::show_path;
+use crate::sys::exact_path::{bytes_of, path_of};
 use crate::sys::holders::{Holder, Identity, data_elsewhere, holders, identity, service};
 
 /// Servers whose working directory contains their data, and nothing else.
@@ -42,16 +43,18 @@ pub fn databases(plan: &RestorePlan) -> Vec<InUse> {
     }
     // A log used by a running program is not a leftover, even if its database file is unchanged.
     let mut left = old_logs::find(plan);
-    left.iter().flat_map(|one| &one.paths).for_each(|path| search.look(path.as_bytes()));
+    left.iter().flat_map(|one| &one.paths).for_each(|path| search.look(bytes_of(path)));
     let describe = |(below, holder): (Vec<u8>, &Holder)| {
         let place = search.real(&below);
         let shown = show_path(place.as_os_str().as_bytes());
         let what = format!("{} (process {}) is using {shown}", holder.program, holder.process);
-        let below = String::from_utf8_lossy(&below).into_owned();
-        let beside = BESIDE_SQLITE.iter().filter(|_| !place.is_dir()).map(|end| format!("{below}{end}"));
+        let beside = BESIDE_SQLITE
+            .iter()
+            .filter(|_| !place.is_dir())
+            .map(|end| path_of([&below[..], end.as_bytes()].concat()));
         InUse {
-            paths: [below.clone()].into_iter().chain(beside).collect(),
-            below,
+            paths: [path_of(&below[..])].into_iter().chain(beside).collect(),
+            below: path_of(below),
             what,
             next: match service(holder.process) {
                 Some(unit) => format!("stop it with `systemctl stop {unit}`"),

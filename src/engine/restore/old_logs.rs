@@ -16,6 +16,7 @@ use crate::restore::error::InUse;
 use crate::restore::items::Action;
 use crate::restore::plan::RestorePlan;
 use crate::sys::error::show_path;
+use crate::sys::exact_path::path_of;
 use crate::text::escape::shell;
 
 /// The databases in `plan` that have a leftover log at the target.
@@ -65,7 +66,7 @@ pub fn find(plan: &RestorePlan) -> Vec<InUse> {
         } else {
             "its database is gone; keep the log in another directory".into()
         };
-        let [below, log] = [main, log].map(|path| String::from_utf8_lossy(&path).into_owned());
+        let [below, log] = [main, log].map(path_of);
         InUse { paths: vec![below.clone(), log], below, what, next }
     };
     logs.into_iter().map(describe).collect()

@@ -4,11 +4,13 @@
 //! requests, up to a whole pack each, even if they include unneeded gaps. All requests share one memory
 //! budget.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::sys::exact_path;
 use crate::sys::parallel;
+use crate::text::escape;
 
 /// Largest gap between two needed blocks that is read through to save a request, on a local store.
 const LOCAL_GAP_BYTES: u64 = 64 << 10;
@@ -102,17 +104,12 @@ impl Sample {
     }
 }
 
-/// A gitignore pattern that matches exactly `path` and its contents: anchored, with special characters
-/// escaped.
-pub fn literal_pattern(path: &str) -> String {
-    let mut pattern = String::from("/");
-    for character in path.trim_matches('/').chars() {
-        if "*?[]{}\\! #".contains(character) {
-            pattern.push('\\');
-        }
-        pattern.push(character);
+/// A pattern that matches exactly `path` and its contents, and can be printed.
+pub fn literal_pattern(path: impl AsRef<Path>) -> String {
+    match path.as_ref().to_str().filter(|text| escape::text(text) == *text) {
+        Some(text) => format!("/{}", escape::glob(text.trim_matches('/'))),
+        None => exact_path::escape(&Path::new("/").join(path)),
     }
-    pattern
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

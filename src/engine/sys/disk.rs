@@ -114,23 +114,45 @@ impl Disk {
     }
 
     /// Describes the disk's visible uses, direct or indirect: mounts, swap, arrays and volumes.
-    pub fn users(&self) -> Vec<String> {
+    pub fn users(&self) -> Vec<Use> {
         let class = Path::new("/sys/class/block");
         let mounts = Mounts::of_system().unwrap_or_default();
         let mut devices = Vec::new();
         rise(class, &self.name, false, &mut devices);
         let mut users = Vec::new();
         for (name, is_made) in &devices {
-            users.extend(is_made.then(|| format!("part of {name}")));
+            users.extend(is_made.then(|| Use::PartOf(name.clone())));
             let number = read(&class.join(name).join("dev"));
             let points = number.iter().flat_map(|number| mounts.points_of(number));
-            users.extend(points.map(|at| format!("mounted at {}", at.display())));
+            users.extend(points.map(|at| Use::MountedAt(at.into())));
         }
         let swaps = fs::read_to_string("/proc/swaps").unwrap_or_default();
         let swapped = swaps.lines().skip(1).filter_map(|line| line.split_whitespace().next());
         let is_ours = |path: &&str| devices.iter().any(|(name, _)| *path == format!("/dev/{name}"));
-        users.extend(swapped.filter(is_ours).map(|path| format!("swap on {path}")));
+        users.extend(swapped.filter(is_ours).map(|path| Use::Swap(path.to_owned())));
         users
+    }
+}
+
+/// One way in which a disk is in use.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Use {
+    /// It is a member of this array or volume.
+    PartOf(String),
+    MountedAt(PathBuf),
+    /// This device on it is active swap space.
+    Swap(String),
+}
+
+impl Use {
+    /// `uses` on one line, for a message.
+    pub fn list(uses: &[Use]) -> String {
+        let describe = |one: &Use| match one {
+            Use::PartOf(name) => format!("part of {name}"),
+            Use::MountedAt(at) => format!("mounted at {}", at.display()),
+            Use::Swap(device) => format!("swap on {device}"),
+        };
+        uses.iter().map(describe).collect::<Vec<_>>().join(", ")
     }
 }
 

@@ -16,6 +16,7 @@ pub mod dialogue;
 pub mod dir;
 pub mod disk;
 pub mod error;
+pub mod exact_path;
 pub mod file;
 pub mod holders;
 pub mod http;

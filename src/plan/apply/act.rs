@@ -393,7 +393,7 @@ mod tests {
         child.kill().unwrap();
         child.wait().unwrap();
         match told {
-            Err(StepError::Failed { why, needs_person: true }) => {
+            Err(StepError::Failed { why, needs_person: true, .. }) => {
                 assert!(why.contains(&format!("(process {})", child.id())), "{why}");
             }
             other => panic!("{other:?}"),

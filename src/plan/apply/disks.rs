@@ -16,7 +16,7 @@ use crate::plan::build::look::PATH;
 use crate::plan::error::PlanError;
 use crate::sys::child::Ending;
 use crate::sys::command::{Input, Invocation};
-use crate::sys::disk::{self, Disk};
+use crate::sys::disk::{self, Disk, Use};
 use crate::sys::process;
 use crate::system::action::{DiskIdentity, Place, SCRATCH, same_number};
 
@@ -140,11 +140,11 @@ pub fn expect_unused(place: &Place, root: &str, holds: &[PathBuf]) -> Result<(),
     };
     // A plan may be read on a machine other than its target.
     let Ok(disk) = find(identity) else { return Ok(()) };
-    let users: Vec<String> = disk.users().into_iter().filter(|user| is_foreign_use(user, root)).collect();
+    let users: Vec<Use> = disk.users().into_iter().filter(|user| is_foreign_use(user, root)).collect();
     let why = match holder_of(&disk.name, holds) {
         Some(holder) => format!("it holds {holder}"),
         None if users.is_empty() => return Ok(()),
-        None => format!("{}; if this is the right disk, unmount or stop it first", users.join(", ")),
+        None => format!("{}; if this is the right disk, unmount or stop it first", Use::list(&users)),
     };
     Err(PlanError::Refused { disk: identity_of(&disk).to_string(), why })
 }
@@ -183,11 +183,11 @@ fn is_still(
 
 /// Whether a use of a disk is not this run's own: a mount outside `root`, or swap. Arrays and volumes are not
 /// counted, because there is no way to tell who set them up.
-fn is_foreign_use(user: &str, root: &str) -> bool {
-    let is_own = |at: &str| Path::new(at).starts_with(root) || at.starts_with(SCRATCH);
-    match user.strip_prefix("mounted at ") {
-        Some(at) => !is_own(at),
-        None => user.starts_with("swap"),
+fn is_foreign_use(user: &Use, root: &str) -> bool {
+    match user {
+        Use::MountedAt(at) => !at.starts_with(root) && !at.to_string_lossy().starts_with(SCRATCH),
+        Use::Swap(_) => true,
+        Use::PartOf(_) => false,
     }
 }
 
@@ -244,7 +244,7 @@ fn device(
         users.retain(|user| is_foreign_use(user, &content.target.root));
     }
     if !users.is_empty() || begun.is_none() && !disk.is_free().map_err(PlanError::Look)? {
-        let users = if users.is_empty() { "it is in use".to_owned() } else { users.join(", ") };
+        let users = if users.is_empty() { "it is in use".to_owned() } else { Use::list(&users) };
         return Err(refuse(format!("{users}; if this is the right disk, unmount or stop it first")));
     }
     let found = if begun.is_some() { Vec::new() } else { signatures(&disk)? };
@@ -281,10 +281,10 @@ fn image(
         return Err(refuse(format!("it is attached to {} already", nodes.join(", "))));
     }
     // As with a real disk, somebody may have mounted the image since, through any loop device.
-    let mut users: Vec<String> = attached.iter().flat_map(|disk| disk.users()).collect();
+    let mut users: Vec<Use> = attached.iter().flat_map(|disk| disk.users()).collect();
     users.retain(|user| is_foreign_use(user, root));
     if !users.is_empty() {
-        return Err(refuse(format!("{}: unmount or stop it first", users.join(", "))));
+        return Err(refuse(format!("{}: unmount or stop it first", Use::list(&users))));
     }
     if nodes.len() > 1 {
         let nodes = nodes.join(" and ");
@@ -418,13 +418,20 @@ mod tests {
 
     #[test]
     fn who_uses_a_disk_that_was_begun_is_none_of_ours_outside_of_the_target() {
-        for own in
-            ["mounted at /mnt/new", "mounted at /mnt/new/boot", "mounted at /run/lifeboat-b.x", "part of md0"]
-        {
-            assert!(!is_foreign_use(own, "/mnt/new"), "{own}");
+        for own in [
+            Use::MountedAt("/mnt/new".into()),
+            Use::MountedAt("/mnt/new/boot".into()),
+            Use::MountedAt("/run/lifeboat-b.x".into()),
+            Use::PartOf("md0".into()),
+        ] {
+            assert!(!is_foreign_use(&own, "/mnt/new"), "{own:?}");
         }
-        for other in ["mounted at /mnt/newer", "mounted at /home", "swap on /dev/sdb2"] {
-            assert!(is_foreign_use(other, "/mnt/new"), "{other}");
+        for other in [
+            Use::MountedAt("/mnt/newer".into()),
+            Use::MountedAt("/home".into()),
+            Use::Swap("/dev/sdb2".into()),
+        ] {
+            assert!(is_foreign_use(&other, "/mnt/new"), "{other:?}");
         }
     }
 

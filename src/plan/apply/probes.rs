@@ -22,6 +22,7 @@ use crate::plan::files::{below, reading};
 use crate::plan::probe::{Compared, Probe, Verify};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::EntryKind;
+use crate::sys::exact_path::bytes_of;
 use crate::sys::http::{HttpClient, HttpOptions, HttpRequest};
 use crate::sys::namespace;
 
@@ -175,8 +176,8 @@ fn compare(
     differences: &mut Vec<String>,
 ) -> Result<(), StepError> {
     let reading = reading(context.indexed, context.interrupt);
-    let path = SnapPath::parse(compared.from.as_bytes())?;
-    let at = below(&context.plan.content.target.root, &compared.to);
+    let path = SnapPath::parse(bytes_of(&compared.from))?;
+    let at = below(&context.plan.content.target.root, &*compared.to);
     let is_same = match look_up(&reading, &root_of(snapshot)?, &path)? {
         Some(entry) if entry.kind == EntryKind::File => {
             with_contents(&reading, snapshot, &path, |contents| holds(&at, contents))?

@@ -1,7 +1,7 @@
 //! The record of a run: its steps, with actual and expected times.
 
 use std::path::{Path, PathBuf};
-use std::{fs, io};
+use std::{fmt, fs, io};
 
 use serde::{Deserialize, Serialize};
 
@@ -14,6 +14,7 @@ use crate::plan::forecast::{Estimate, Verdict};
 use crate::plan::predict::Observation;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, read_bounded};
+use crate::system::database::task::Cause;
 
 pub const SCHEMA: &str = "lifeboat.plan-run/1";
 const RECORD_MAX_BYTES: u64 = 64 << 20;
@@ -98,18 +99,51 @@ pub struct StepRecord {
     pub id: String,
     pub component: String,
     pub title: String,
-    /// `done`, `already`, `assumed`, `failed`, `waiting`, `skipped` or `left`.
-    pub state: String,
+    pub state: StepState,
     pub attempts: u32,
     /// Total execution time of all attempts, in seconds.
     pub seconds: f64,
     pub predicted: Option<Estimate>,
     pub why: Option<String>,
+    /// The reason for a failure, if it is one that callers act on; only known right after the run.
+    #[serde(skip)]
+    pub cause: Option<Cause>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum StepState {
+    Done,
+    /// The step's check showed that it was already done.
+    Already,
+    /// The user declared the step done.
+    Assumed,
+    Failed,
+    /// The step needs a person.
+    Waiting,
+    /// A step that it needs is not done, or the run was halted.
+    Skipped,
+    /// The step was not selected.
+    Left,
+}
+
+impl fmt::Display for StepState {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.pad(match self {
+            StepState::Done => "done",
+            StepState::Already => "already",
+            StepState::Assumed => "assumed",
+            StepState::Failed => "failed",
+            StepState::Waiting => "waiting",
+            StepState::Skipped => "skipped",
+            StepState::Left => "left",
+        })
+    }
 }
 
 impl StepRecord {
     pub fn is_done(&self) -> bool {
-        matches!(self.state.as_str(), "done" | "already" | "assumed")
+        matches!(self.state, StepState::Done | StepState::Already | StepState::Assumed)
     }
 }
 

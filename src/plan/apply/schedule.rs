@@ -5,6 +5,7 @@
 //! ones.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
 use std::sync::mpsc::{self, Sender};
 use std::thread::{self, Scope};
 use std::time::{Duration, Instant};
@@ -17,6 +18,7 @@ use crate::plan::artefact::{Step, Work};
 use crate::plan::error::{PlanError, StepError};
 use crate::plan::file::model::OnFailure;
 use crate::plan::predict::Observation;
+use crate::system::database::task::Cause;
 
 /// How often to check for an interrupt while waiting.
 const POLL: Duration = Duration::from_millis(50);
@@ -26,8 +28,24 @@ pub enum Ending {
     Done(Completion),
     Failed(String),
     Waiting(String),
-    /// The step did not run, because a dependency is not done or the run was halted.
-    Skipped(String),
+    Skipped(Skip),
+}
+
+/// Why a selected step did not run.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Skip {
+    Halted,
+    /// It needs this step, which is not done.
+    Needs(String),
+}
+
+impl fmt::Display for Skip {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Skip::Halted => f.write_str("the run was halted"),
+            Skip::Needs(need) => write!(f, "{need} is not done"),
+        }
+    }
 }
 
 #[derive(Debug, Default)]
@@ -35,6 +53,8 @@ pub struct Progress {
     pub known: BTreeMap<String, Known>,
     /// Results of the steps that were not completed in this session.
     pub endings: BTreeMap<String, Ending>,
+    /// The known reasons of the failures in `endings`.
+    pub causes: BTreeMap<String, Cause>,
     /// Start and end time of each step, in seconds from the start of this session.
     pub times: BTreeMap<String, (f64, f64)>,
     pub observations: Vec<Observation>,
@@ -218,7 +238,7 @@ impl Schedule<'_> {
                 progress.interrupted = true;
                 Ok(None)
             }
-            Err(StepError::Failed { why, needs_person }) => {
+            Err(StepError::Failed { why, needs_person, cause }) => {
                 // A step that needs the user stays in doubt, so that the next run asks again.
                 if !needs_person {
                     let line = Line::Failed { step: id.clone(), attempt, seconds, why: why.clone() };
@@ -233,6 +253,7 @@ impl Schedule<'_> {
                     let doubled = step.retry_delay_seconds << (attempt - 1).min(10);
                     return Ok(Some((step, attempt + 1, Duration::from_secs(doubled))));
                 }
+                progress.causes.extend(cause.map(|cause| (id.clone(), cause)));
                 progress.endings.insert(id, ending);
                 progress.halted |= step.on_failure != OnFailure::Continue;
                 Ok(None)
@@ -250,7 +271,7 @@ impl Schedule<'_> {
                 continue;
             }
             let lacking = self.lacking(progress, step);
-            let why = lacking.map_or("the run was halted".to_owned(), |need| format!("{need} is not done"));
+            let why = lacking.map_or(Skip::Halted, |need| Skip::Needs(need.to_owned()));
             progress.endings.insert(step.id.clone(), Ending::Skipped(why));
         }
     }

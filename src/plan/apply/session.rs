@@ -9,9 +9,9 @@ use crate::base::error_kind::chain;
 use crate::base::hex;
 use crate::plan::apply::begin::{done_before, place_is_free, run_id};
 use crate::plan::apply::log::{self, Completion, Known, Line, Past};
-use crate::plan::apply::record::{Outcome, RunRecord, SCHEMA, StepRecord};
+use crate::plan::apply::record::{Outcome, RunRecord, SCHEMA, StepRecord, StepState};
 use crate::plan::apply::sandbox::{self, Confinement, Removal};
-use crate::plan::apply::schedule::{Ending, Progress, Schedule, is_done, is_volatile};
+use crate::plan::apply::schedule::{Ending, Progress, Schedule, Skip, is_done, is_volatile};
 use crate::plan::apply::shared::{Shared, lock};
 use crate::plan::apply::{Context, admit, choose, directory, disks, keep, release, warmth};
 use crate::plan::artefact::{RootFound, Step, Work};
@@ -241,7 +241,8 @@ impl<'a> Session<'a> {
             let asked = Instant::now();
             let is_confirmed = self.context.options.confirmed.iter().any(|typed| candidate.is_named(typed));
             if !is_confirmed && !self.context.operator.confirm(&candidate) {
-                return Err(PlanError::Unconfirmed { disk: candidate.describe() });
+                let image = candidate.is_image.then(|| candidate.device.clone());
+                return Err(PlanError::Unconfirmed { disk: candidate.describe(), image });
             }
             let waited_seconds = if is_confirmed { 0.0 } else { asked.elapsed().as_secs_f64() };
             confirmed.push((candidate.describe(), waited_seconds));
@@ -352,7 +353,7 @@ impl<'a> Session<'a> {
         for ending in endings {
             outcome = match (ending, outcome) {
                 (Ending::Waiting(_), _) | (_, Outcome::Waiting) => Outcome::Waiting,
-                (Ending::Skipped(why), _) if why.contains("halted") => Outcome::Failed,
+                (Ending::Skipped(Skip::Halted), _) => Outcome::Failed,
                 (_, Outcome::Failed) => Outcome::Failed,
                 _ => Outcome::Partial,
             };
@@ -447,23 +448,24 @@ impl<'a> Session<'a> {
         let nothing = Known::default();
         let known = self.progress.known.get(&step.id).unwrap_or(&nothing);
         let (state, why) = match (&known.done, self.progress.endings.get(&step.id)) {
-            (Some((Completion::Now, _)), _) => ("done", None),
-            (Some((Completion::Already, _)), _) => ("already", None),
-            (Some((Completion::Assumed, _)), _) => ("assumed", None),
-            (None, Some(Ending::Failed(why))) => ("failed", Some(why.clone())),
-            (None, Some(Ending::Waiting(why))) => ("waiting", Some(why.clone())),
-            (None, Some(Ending::Skipped(why))) => ("skipped", Some(why.clone())),
-            (None, _) => ("left", None),
+            (Some((Completion::Now, _)), _) => (StepState::Done, None),
+            (Some((Completion::Already, _)), _) => (StepState::Already, None),
+            (Some((Completion::Assumed, _)), _) => (StepState::Assumed, None),
+            (None, Some(Ending::Failed(why))) => (StepState::Failed, Some(why.clone())),
+            (None, Some(Ending::Waiting(why))) => (StepState::Waiting, Some(why.clone())),
+            (None, Some(Ending::Skipped(why))) => (StepState::Skipped, Some(why.to_string())),
+            (None, _) => (StepState::Left, None),
         };
         let seconds = known.lost_seconds + known.done.map_or(0.0, |(_, seconds)| seconds);
         StepRecord {
             id: step.id.clone(),
             component: step.component.clone(),
             title: step.title.clone(),
-            state: state.to_owned(),
+            state,
             attempts: known.attempts,
             seconds,
             predicted: self.context.plan.forecast.steps.get(&step.id).cloned(),
+            cause: self.progress.causes.get(&step.id).copied(),
             why,
         }
     }

@@ -11,6 +11,7 @@ use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::monitor::Event;
 use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
+use crate::browse::reading::Reading;
 use crate::plan::artefact::Step;
 use crate::plan::build::component::ComponentContext;
 use crate::plan::build::{Context, look};
@@ -27,8 +28,6 @@ use crate::system::database::spec::Engine;
 use crate::system::database::throwaway::Throwaway;
 
 const REPLACE: &str = "replace";
-/// The method for a resumed rescue, which may already have loaded databases. Not valid in plan files.
-pub const RESUME: &str = "resume";
 
 /// The default port, used if the dump does not record one.
 const POSTGRES_PORT: u16 = 5432;
@@ -42,8 +41,7 @@ pub fn steps(
     servers: &mut Vec<Throwaway>,
 ) -> Result<Vec<Step>, PlanError> {
     let component = component_context.component;
-    let is_method = |name: &str| component.method.as_deref() == Some(name);
-    let (replace, resumes) = (is_method(REPLACE), is_method(RESUME));
+    let (replace, resumes) = (component.method.as_deref() == Some(REPLACE), component.resumes);
     let dumps: Vec<&Attachment> =
         snapshot.attachments.iter().filter(|one| one.kind == KIND_DATABASE).collect();
     if let Some(missing) = component.only.iter().find(|name| dumps.iter().all(|dump| dump.name != **name)) {
@@ -58,7 +56,8 @@ pub fn steps(
             Some(server) => server.target(),
             None => target(component_context, dump, replace)?,
         };
-        let target = Target { snapshot: snapshot.id.short(), resumes, ..target };
+        let target =
+            Target { snapshot: snapshot.id.short(), resumes, without: component.restored.clone(), ..target };
         let manifest = manifest_of(context, component_context, snapshot, dump)?;
         let mut made = actions(dump, manifest.as_ref(), &target)
             .map_err(|error| component_context.fault(error.to_string()))?;
@@ -200,19 +199,30 @@ fn manifest_of(
     snapshot: &Snapshot,
     dump: &Attachment,
 ) -> Result<Option<Manifest>, PlanError> {
-    let Some(file) = dump.files.iter().find(|file| file.role == manifest::ROLE) else { return Ok(None) };
-    let path = format!("{}/{}", dump.path, file.path);
-    let mut bytes = Vec::new();
-    let reading = reading(context.indexed, context.interrupt);
-    match cat(&reading, snapshot, &SnapPath::parse(path.as_bytes())?, &mut bytes) {
-        Err(error) if error.kind() == ErrorKind::Damage => {
+    match read_manifest(&reading(context.indexed, context.interrupt), snapshot, dump) {
+        Err(PlanError::Browse(error)) if error.kind() == ErrorKind::Damage => {
             // The databases can still be loaded without the manifest.
             let text = format!("{} cannot be compared with its dump: {}", dump.name, chain(&error));
             context.monitor.event(Event::Warning(&text));
-            return Ok(None);
+            Ok(None)
         }
-        read => read?,
-    };
-    let read = serde_json::from_slice(&bytes);
-    read.map(Some).map_err(|error| component_context.fault(format!("cannot read {path}: {error}")))
+        Err(PlanError::Component { why, .. }) => Err(component_context.fault(why)),
+        read => read,
+    }
+}
+
+/// The results that were recorded with `dump`; `None` if there are none.
+pub fn read_manifest(
+    reading: &Reading<'_>,
+    snapshot: &Snapshot,
+    dump: &Attachment,
+) -> Result<Option<Manifest>, PlanError> {
+    let Some(file) = dump.files.iter().find(|file| file.role == manifest::ROLE) else { return Ok(None) };
+    let path = format!("{}/{}", dump.path, file.path);
+    let mut bytes = Vec::new();
+    cat(reading, snapshot, &SnapPath::parse(path.as_bytes())?, &mut bytes)?;
+    serde_json::from_slice(&bytes).map(Some).map_err(|error| PlanError::Component {
+        component: dump.name.clone(),
+        why: format!("cannot read {path}: {error}"),
+    })
 }

@@ -15,8 +15,6 @@ use crate::restore::source::{PackRef, Source as _};
 use crate::store::archive::{ArchiveClass, WarmUpSpeed};
 use crate::text::format::counted;
 
-/// The prefix of the warning about components without a check.
-pub const UNVERIFIED: &str = "no check verifies";
 /// Bytes read to measure the repository's speed.
 const MEASURED_BYTES: u64 = 8 << 20;
 /// Minimum bytes for a valid measurement. A smaller read would time a cache, not the repository.
@@ -64,7 +62,7 @@ pub fn forecast(
         total: whole,
         verdicts,
         space,
-        warnings: warnings(content, missing, &warm_up),
+        warnings: warnings(content, missing, &warm_up, context.file.is_compared),
         missing: 0,
         lost: Vec::new(),
         in_use: Vec::new(),
@@ -165,7 +163,7 @@ fn measure(context: &Context<'_>, files: &Files) -> Option<f64> {
     (bytes >= MEASURED_LEAST_BYTES).then(|| begun.elapsed().as_secs_f64() / nominal("files", load))
 }
 
-fn warnings(content: &Content, missing: Vec<String>, cold: &[WarmUp]) -> Vec<String> {
+fn warnings(content: &Content, missing: Vec<String>, cold: &[WarmUp], is_compared: bool) -> Vec<String> {
     let mut warnings: Vec<String> = missing
         .iter()
         .map(|name| format!("a step needs the program {name}, which is not installed"))
@@ -188,8 +186,8 @@ fn warnings(content: &Content, missing: Vec<String>, cold: &[WarmUp]) -> Vec<Str
         .filter(|part| !is_verified(&part.name))
         .map(|part| part.name.as_str())
         .collect();
-    if !without.is_empty() {
-        warnings.push(format!("{UNVERIFIED} {}", without.join(", ")));
+    if !without.is_empty() && !is_compared {
+        warnings.push(format!("no check verifies {}", without.join(", ")));
     }
     warnings
 }

@@ -42,6 +42,7 @@ use crate::restore::options::{RestoreOptions, Selection, literal_pattern};
 use crate::restore::plan::{RestorePlan, plan as plan_restore};
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::restore::trust::REMOVED_KEY;
+use crate::sys::exact_path::{ExactPath, path_of};
 use crate::system::action::CommandLine;
 use crate::system::database::throwaway::Throwaway;
 use crate::text::format::counted;
@@ -324,7 +325,8 @@ fn measured(
         files.overwritten = files::overwritten(&planned, &options.target);
     } else {
         let is_lost = |path: &String| {
-            let is_counted = earlier.iter().any(|other| other.overwritten().contains(path));
+            let is_counted =
+                earlier.iter().any(|other| other.overwritten().contains(&ExactPath(path.into())));
             Path::new(path).exists() && !is_counted
         };
         if let Work::Action(action) = &step.work {
@@ -336,8 +338,7 @@ fn measured(
     let mut paths = Vec::new();
     if matches!(&step.work, Work::Files(files) if files.from.is_none()) {
         planned.each(|path, action, _| {
-            let path = str::from_utf8(path).ok().filter(|_| action == RestoreAction::Lost);
-            paths.extend(path.map(|path| (snapshot.id, path.to_owned())));
+            paths.extend((action == RestoreAction::Lost).then(|| (snapshot.id, path_of(path))));
         });
     }
     let (count, warning) = inexact(&step.id, &planned);

@@ -7,8 +7,10 @@ use crate::plan::build::component::ComponentContext;
 use crate::plan::build::{graph, sql};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{OnFailure, TargetKind, VerifyFile, Words};
+use crate::plan::files::listed;
 use crate::plan::probe::{Compared, Probe, Verify};
 use crate::restore::options::literal_pattern;
+use crate::sys::exact_path::{ExactPath, bytes_of, path_of};
 use crate::system::action::{Action, Check, CommandLine, Stage, Stdin};
 use crate::system::database::throwaway::Throwaway;
 use crate::system::rebuild::bare_metal::NEVER_RESTORED;
@@ -47,11 +49,10 @@ impl ComponentContext<'_> {
     /// The step that restores files; its size is added later.
     pub fn files(&self) -> Step {
         let component = self.component;
-        let whole = component.paths.iter().any(|path| path.trim_matches('/').is_empty());
+        let whole = component.paths.iter().any(|path| bytes_of(path).iter().all(|byte| *byte == b'/'));
         let paths = if whole { Vec::new() } else { component.paths.clone() };
         let mut exclude = component.exclude.clone();
-        let names = |path: &str| path.starts_with(ATTACHMENTS);
-        if component.from.is_none() && !component.paths.iter().any(|path| names(path)) {
+        if component.from.is_none() && !component.paths.iter().any(|path| path.starts_with(ATTACHMENTS)) {
             exclude.push(literal_pattern(ATTACHMENTS));
         }
         if whole {
@@ -61,7 +62,7 @@ impl ComponentContext<'_> {
         let from = component.from.clone();
         let title = match &from {
             Some(from) => format!("restore {from}"),
-            None => format!("restore {}", component.paths.join(" ")),
+            None => format!("restore {}", listed(&component.paths)),
         };
         let files = Files {
             from,
@@ -118,10 +119,10 @@ impl ComponentContext<'_> {
         let ends = graph::ends_of(steps, self.name);
         let after = if ends.is_empty() { self.after.clone() } else { ends };
         let mut made: Vec<Step> = Vec::new();
-        for verify in &self.component.verify {
+        for (number, verify) in self.component.verify.iter().enumerate() {
             let probe = self.probe(verify, servers)?;
             let within_seconds = verify.within.unwrap_or_default().as_secs();
-            let before = made.iter().filter(|step| step.id.contains(&format!("/verify-{}", verify.kind)));
+            let before = self.component.verify[..number].iter().filter(|other| other.kind == verify.kind);
             let what = match before.count() {
                 0 => format!("verify-{}", verify.kind),
                 count => format!("verify-{}-{}", verify.kind, count + 1),
@@ -181,16 +182,13 @@ impl ComponentContext<'_> {
 
     fn checksum(&self, verify: &VerifyFile) -> Result<Probe, PlanError> {
         let component = self.component;
-        let to = component.to.clone().unwrap_or_else(|| "/".into());
-        let join = |one: &str, other: &str| {
-            format!("{}/{}", one.trim_end_matches('/'), other.trim_start_matches('/'))
-        };
+        let to = ExactPath(component.to.as_deref().unwrap_or("/").into());
         let all: Vec<Compared> = match &component.from {
             Some(from) => vec![Compared { from: from.clone(), to }],
             None => component
                 .paths
                 .iter()
-                .map(|path| Compared { from: path.clone(), to: join(&to, path) })
+                .map(|path| Compared { from: path.clone(), to: join(&to, bytes_of(path)) })
                 .collect(),
         };
         let paths = match (&verify.path, component.kind.as_str()) {
@@ -200,11 +198,10 @@ impl ComponentContext<'_> {
             }
             // `path` is relative to the target root, so map it back to its location in the snapshot.
             (Some(path), _) => {
+                let path = ExactPath(path.into());
                 let within = all.iter().find_map(|one| {
-                    let base = one.to.trim_end_matches('/');
-                    let rest =
-                        path.strip_prefix(base).filter(|rest| rest.is_empty() || rest.starts_with('/'))?;
-                    Some(Compared { from: join(&one.from, rest), to: path.clone() })
+                    let rest = path.strip_prefix(&*one.to).ok()?;
+                    Some(Compared { from: join(&one.from, bytes_of(rest)), to: path.clone() })
                 });
                 vec![within.unwrap_or_else(|| Compared { from: path.clone(), to: path.clone() })]
             }
@@ -213,14 +210,22 @@ impl ComponentContext<'_> {
     }
 }
 
+/// `rest` below `base`, with one slash between them.
+fn join(base: &ExactPath, rest: &[u8]) -> ExactPath {
+    let base = bytes_of(base);
+    let end = base.iter().rposition(|byte| *byte != b'/').map_or(0, |last| last + 1);
+    let start = rest.iter().position(|byte| *byte != b'/').unwrap_or(rest.len());
+    ExactPath(path_of([&base[..end], b"/", &rest[start..]].concat()))
+}
+
 fn describe(probe: &Probe) -> String {
     match probe {
         Probe::Command { command, .. } => command.display(),
         Probe::Http { url, .. } => url.clone(),
         Probe::File { path, .. } => format!("the file {path}"),
         Probe::Checksum { paths, .. } => {
-            let paths: Vec<&str> = paths.iter().map(|path| path.to.as_str()).collect();
-            format!("the contents of {}", paths.join(" "))
+            let paths: Vec<ExactPath> = paths.iter().map(|path| path.to.clone()).collect();
+            format!("the contents of {}", listed(&paths))
         }
         Probe::Port { host, port } => format!("port {port} of {host}"),
     }

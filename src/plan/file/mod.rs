@@ -2,6 +2,7 @@
 
 pub mod check;
 pub mod model;
+pub mod render;
 pub mod schema;
 
 #[cfg(test)]

@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, de::Error as _};
 
+use crate::plan::file::schema::SCHEMA;
 use crate::restore::options::Sample;
 use crate::schema::values::{duration, list, size};
+use crate::sys::exact_path::ExactPath;
 use crate::system::action::DiskIdentity;
 
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct PlanFile {
     pub schema: String,
@@ -37,6 +39,45 @@ pub struct PlanFile {
     pub interface: Vec<InterfaceFile>,
     #[serde(default)]
     pub component: BTreeMap<String, Component>,
+    /// Whether whoever applies the plan compares its results. Set by recoveries; not available in plan files.
+    #[serde(skip)]
+    pub is_compared: bool,
+}
+
+impl PlanFile {
+    /// A plan without components, in which every optional key is missing.
+    pub fn new(name: impl Into<String>, kind: TargetKind, root: Option<String>) -> Self {
+        let target = TargetFile {
+            kind,
+            root,
+            image: None,
+            size: None,
+            keep: false,
+            room: None,
+            same_hardware: false,
+            host_name: None,
+            new_machine_id: false,
+            new_ssh_host_keys: false,
+        };
+        Self {
+            schema: SCHEMA.into(),
+            name: name.into(),
+            snapshot: None,
+            rto: None,
+            rpo: None,
+            parallel: None,
+            on_failure: None,
+            retries: None,
+            retry_delay: None,
+            protect: Vec::new(),
+            cleanup: Vec::new(),
+            target,
+            disk: Vec::new(),
+            interface: Vec::new(),
+            component: BTreeMap::new(),
+            is_compared: false,
+        }
+    }
 }
 
 /// How a failed step affects the other steps.
@@ -49,7 +90,7 @@ pub enum OnFailure {
     Retry,
 }
 
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct TargetFile {
     pub kind: TargetKind,
@@ -70,7 +111,7 @@ pub struct TargetFile {
 }
 
 /// A network interface that keeps its captured name on other hardware.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct InterfaceFile {
     pub name: String,
@@ -86,7 +127,7 @@ pub enum TargetKind {
 }
 
 /// Maps a disk in the snapshot to its replacement.
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct DiskFile {
     pub from: DiskName,
@@ -119,6 +160,18 @@ impl DiskName {
         };
         if value.is_empty() { Err(EXPECTED.into()) } else { Ok(DiskName::Device(identity)) }
     }
+
+    /// The text that `parse` reads, with the most reliable part of a device's identity.
+    pub fn written(&self) -> String {
+        match self {
+            DiskName::Image(path) => format!("image:{path}"),
+            DiskName::Device(DiskIdentity { wwn: Some(wwn), .. }) => format!("wwn:{}", wwn.trim()),
+            DiskName::Device(DiskIdentity { serial: Some(serial), .. }) => {
+                format!("serial:{}", serial.trim())
+            }
+            DiskName::Device(DiskIdentity { path, .. }) => format!("path:{}", path.as_deref().unwrap_or("")),
+        }
+    }
 }
 
 impl<'de> Deserialize<'de> for DiskName {
@@ -146,7 +199,7 @@ impl<'de> Deserialize<'de> for Words {
 }
 
 /// One component. Its keys have already been validated against its kind.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Component {
     pub kind: String,
@@ -168,8 +221,8 @@ pub struct Component {
     pub verify: Vec<VerifyFile>,
     pub cleanup: Vec<Words>,
     #[serde(deserialize_with = "list")]
-    pub paths: Vec<String>,
-    pub from: Option<String>,
+    pub paths: Vec<ExactPath>,
+    pub from: Option<ExactPath>,
     pub to: Option<String>,
     #[serde(deserialize_with = "list")]
     pub exclude: Vec<String>,
@@ -186,6 +239,12 @@ pub struct Component {
     #[serde(deserialize_with = "list")]
     pub only: Vec<String>,
     pub method: Option<String>,
+    /// For `databases`: an interrupted rescue may have loaded some already. Not available in plan files.
+    #[serde(skip)]
+    pub resumes: bool,
+    /// For `databases`: those that an earlier rescue has restored. Not available in plan files.
+    #[serde(skip)]
+    pub restored: Vec<String>,
     pub run: Option<Words>,
     pub check: Option<Words>,
     pub repeat: bool,
@@ -200,6 +259,11 @@ pub struct Component {
 }
 
 impl Component {
+    /// A component of this `kind` that waits for the components `needs`.
+    pub fn new<N: Into<String>>(kind: &str, needs: impl IntoIterator<Item = N>) -> Self {
+        Self { kind: kind.into(), needs: needs.into_iter().map(Into::into).collect(), ..Self::default() }
+    }
+
     /// Whether `only` and `exclude` select an item. `matches` tells whether a name refers to that item.
     pub fn selects(&self, matches: impl Fn(&str) -> bool) -> bool {
         let lists = |names: &[String]| names.iter().any(|name| matches(name));
@@ -208,7 +272,7 @@ impl Component {
 }
 
 /// One verification. Its keys have already been validated against its kind.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct VerifyFile {
     pub kind: String,

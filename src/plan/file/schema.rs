@@ -4,6 +4,7 @@ use crate::plan::file::model::DiskName;
 use crate::repo::choose::name::SnapshotName;
 use crate::schema::values::{command, pattern};
 use crate::schema::{Field, Kind, PATTERNS, Variant, field, required, variant};
+use crate::sys::exact_path::ExactPath;
 
 /// The required value of a plan file's `schema` key.
 pub const SCHEMA: &str = "lifeboat.plan-file/1";
@@ -11,7 +12,8 @@ pub const SCHEMA: &str = "lifeboat.plan-file/1";
 /// A name that is used in ids and file names.
 pub const NAME: Kind = Kind::Checked("a name in quotes: letters, digits, `.`, `_` and `-`", name);
 const PATH: Kind = Kind::Checked("an absolute path in quotes, without `..`", path);
-const PATHS: Kind = Kind::CheckedList("a list of absolute paths, such as [\"/etc\", \"/home\"]", path);
+const PATHS: Kind = Kind::CheckedList("a list of absolute paths, such as [\"/etc\", \"/home\"]", stored_path);
+const STORED_PATH: Kind = Kind::Checked("an absolute path in quotes, without `..`", stored_path);
 const LEFT_OUT: Kind = Kind::CheckedList(PATTERNS, pattern);
 const SNAPSHOT: Kind = Kind::Checked(
     "a snapshot in quotes, as on the command line: latest, latest@HOST/JOB, yesterday",
@@ -49,6 +51,11 @@ fn path(text: &str) -> Result<(), String> {
         }
         _ => Ok(()),
     }
+}
+
+/// A path in a snapshot, which need not be UTF-8.
+fn stored_path(text: &str) -> Result<(), String> {
+    path(&ExactPath::read(text).to_string_lossy())
 }
 
 fn snapshot(text: &str) -> Result<(), String> {
@@ -179,8 +186,13 @@ const COMPONENTS: &[Variant] = &[
 ];
 
 const FILES: &[Field] = &[
-    field("paths", PATHS, "Paths of the snapshot to restore to their original places below the root."),
-    field("from", PATH, "A directory whose contents are restored to `to`, instead of `paths`."),
+    field(
+        "paths",
+        PATHS,
+        "Paths of the snapshot to restore to their original places below the root. One that is not \
+         UTF-8 is written as 'escaped:/srv/B\\xfcro'.",
+    ),
+    field("from", STORED_PATH, "A directory whose contents are restored to `to`, instead of `paths`."),
     field("to", PATH, "The destination under the root (default: the root itself)."),
     field("exclude", LEFT_OUT, "Files to leave out, by patterns as in a backup."),
     field(

@@ -4,14 +4,17 @@
 //! copy, a server may fail or silently lose data. A machine with dumps is therefore rebuilt with empty
 //! servers, and the dumps are loaded after it has booted.
 
-use crate::plan::file::model::TargetKind;
-use crate::plan::init::Context;
+use std::path::Path;
+
+use crate::plan::file::model::{Component, OnFailure, TargetKind, Words};
+use crate::plan::file::render::{Table, quoted};
+use crate::plan::init::{Context, Draft};
 use crate::repo::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::snapshot::Snapshot;
+use crate::text::escape;
 
 /// Creates an empty cluster in the directory `$1`, which may already contain settings.
-const EMPTY_POSTGRES: &str = r#"
-data=$1
+const EMPTY_POSTGRES: &str = r#"data=$1
 PATH=$(printf '%s:' /usr/lib/postgresql/*/bin /usr/pgsql-*/bin)$PATH
 rm -rf -- "$data.new"
 install -d -m 0700 -o postgres -g postgres -- "$data" "$data.new"
@@ -43,85 +46,81 @@ fn directory(dump: &Attachment) -> Option<&str> {
 
 /// Patterns that exclude the files of database servers that have dumps, but not their settings.
 pub fn torn(snapshot: &Snapshot) -> Vec<String> {
-    let directories = dumps(snapshot).into_iter().filter_map(directory);
+    let directories = dumps(snapshot).into_iter().filter_map(directory).map(escape::glob);
     directories.flat_map(|dir| [format!("{dir}/*"), format!("!{dir}/*.conf")]).collect()
 }
 
-/// The database section of a bare-metal plan. Servers start empty; file-based databases are restored.
-fn rebuilt(context: &Context<'_>, dumps: &[&Attachment]) -> String {
-    let mut text = String::from(
-        "# The snapshot carries dumps of databases. Files that a server wrote to while they were copied may\n\
-         # be torn, so its own are left out above, and it starts empty. When the machine has started:\n",
+/// Whether `snapshot` has a dump of the server whose data directory is `dir`.
+pub fn is_dumped(snapshot: &Snapshot, dir: &Path) -> bool {
+    dumps(snapshot).into_iter().filter_map(directory).any(|own| Path::new(own) == dir)
+}
+
+/// Adds the database section of a bare-metal plan. Servers start empty; file-based databases are restored.
+fn rebuilt(context: &Context<'_>, dumps: &[&Attachment], draft: &mut Draft) {
+    let table = Table::Component("files".into());
+    draft.below(
+        &table,
+        "\nThe snapshot carries dumps of databases. Files that a server wrote to while they were copied may\n\
+         be torn, so its own are left out above, and it starts empty. When the machine has started:",
     );
     let (files, servers): (Vec<&Attachment>, Vec<&Attachment>) = dumps.iter().copied().partition(|dump| {
         matches!(dump.engine.as_deref(), Some("sqlite" | "redis")) && dump.details.contains_key("path")
     });
-    for dump in &servers {
-        let to = if dump.engine.as_deref() == Some("postgres-base") { " --to DIR" } else { "" };
-        text += &format!("#   lifeboat database restore {} {}{to}\n", context.named, dump.name);
-    }
-    text.push('\n');
+    let after_files =
+        |kind: &str| Component { on_failure: Some(OnFailure::Continue), ..Component::new(kind, ["files"]) };
     for (number, dump) in servers.iter().enumerate() {
+        let to = if dump.engine.as_deref() == Some("postgres-base") { " --to DIR" } else { "" };
+        draft.below(&table, &format!("  lifeboat database restore {} {}{to}", context.named, dump.name));
         let Some(dir) = directory(dump) else { continue };
-        let run = match dump.engine.as_deref() {
-            Some("postgres") => format!("[\"sh\", \"-euc\", '''{EMPTY_POSTGRES}''', \"sh\", {dir:?}]"),
-            Some("mysql") => {
-                format!("[\"mysqld\", \"--initialize-insecure\", \"--user=mysql\", \"--datadir={dir}\"]")
-            }
-            _ => {
-                format!("[\"mariadb-install-db\", \"--user=mysql\", \"--skip-test-db\", \"--datadir={dir}\"]")
-            }
+        let option = format!("--datadir={dir}");
+        let words = match dump.engine.as_deref() {
+            Some("postgres") => vec!["sh", "-euc", EMPTY_POSTGRES, "sh", dir],
+            Some("mysql") => vec!["mysqld", "--initialize-insecure", "--user=mysql", &option],
+            _ => vec!["mariadb-install-db", "--user=mysql", "--skip-test-db", &option],
         };
-        text += &format!(
-            "[component.empty-server-{number}]     # for {}\nkind = \"command\"\ninside = true\n\
-             needs = [\"files\"]\non_failure = \"continue\"\nrun = {run}\n\n",
-            dump.name
-        );
+        let run = Some(Words(words.into_iter().map(str::to_owned).collect()));
+        let command = Component { run, inside: true, ..after_files("command") };
+        let table = draft.add(&format!("empty-server-{number}"), command);
+        draft.beside(&table, "kind", &format!("for {}", dump.name));
     }
     if !files.is_empty() {
-        let names: Vec<&str> = files.iter().map(|dump| dump.name.as_str()).collect();
-        text += &format!(
-            "[component.databases]     # files, each replaced by its dump\nkind = \"databases\"\n\
-             needs = [\"files\"]\non_failure = \"continue\"\nmethod = \"replace\"\nonly = {names:?}\n\n"
-        );
+        let only = files.iter().map(|dump| dump.name.clone()).collect();
+        let replacing = Component { only, method: Some("replace".into()), ..after_files("databases") };
+        let table = draft.add("databases", replacing);
+        draft.beside(&table, "kind", "files, each replaced by its dump");
     }
-    text
 }
 
-/// Components that load the snapshot's dumps, where a server is running or can be started.
-pub fn write(context: &Context<'_>) -> String {
+/// Adds the components that load the snapshot's dumps, where a server is running or can be started.
+pub(super) fn add(context: &Context<'_>, draft: &mut Draft) {
     let dumps = dumps(context.snapshot);
     if dumps.is_empty() {
-        return String::new();
+        return;
     }
     if context.kind == TargetKind::BareMetal {
-        return rebuilt(context, &dumps);
+        return rebuilt(context, &dumps, draft);
     }
     let in_sandbox = context.kind == TargetKind::Sandbox;
-    let mut text = String::from("[component.databases]\nkind = \"databases\"\n");
-    if !are_all(context) {
-        text += "needs = [\"files\"]\n";
-    }
-    let mut left: Vec<&str> = Vec::new();
+    let table = Table::Component("databases".into());
+    let mut component = Component::new("databases", (!are_all(context)).then_some("files"));
     for dump in &dumps {
         let engine = dump.engine.as_deref().unwrap_or_default();
         let version = dump.version.as_deref().unwrap_or_default();
-        text += &format!("# {}: {engine} {version}\n", dump.name);
+        draft.below(&table, &format!("{}: {engine} {version}", dump.name));
         let is_program = engine == "command" || engine == "redis" && !dump.details.contains_key("path");
-        left.extend((in_sandbox && is_program).then_some(dump.name.as_str()));
+        component.exclude.extend((in_sandbox && is_program).then(|| dump.name.clone()));
     }
-    if !left.is_empty() {
-        text += &format!("exclude = {left:?}   # loaded by a separate program: write a `command` for it\n");
-    }
-    text += if in_sandbox {
-        "# Each gets its own server, removed with the sandbox; its socket is in\n\
-         # /run/lifeboat/NAME there, its port on the sandbox's loopback.\n"
+    draft.beside(&table, "exclude", "loaded by a separate program: write a `command` for it");
+    let more = if in_sandbox {
+        "Each gets its own server, removed with the sandbox; its socket is in\n\
+         /run/lifeboat/NAME there, its port on the sandbox's loopback."
     } else {
-        "# method = \"replace\"   # replace an existing database; engine `command` always needs it\n"
+        "method = \"replace\"   # replace an existing database; engine `command` always needs it"
     };
-    let loaded = dumps.iter().filter(|dump| !left.contains(&dump.name.as_str()));
-    text.extend(loaded.filter_map(|dump| query(dump)));
-    text + "\n"
+    draft.below(&table, more);
+    let loaded = dumps.iter().filter(|dump| !component.exclude.contains(&dump.name));
+    loaded.filter_map(|dump| query(dump)).for_each(|example| draft.below(&table, &example));
+    draft.add("databases", component);
 }
 
 /// A commented-out example verification, since only the user knows what a dump should contain.
@@ -135,14 +134,13 @@ fn query(dump: &Attachment) -> Option<String> {
     let mut subject = dump.files.iter().filter(|file| file.role == "dump").map(|file| &file.subject);
     let database = database.or(subject.rfind(|name| name.as_str() != "postgres"));
     Some(format!(
-        r#"# [[component.databases.verify]]
-# kind = "sql"
-# engine = {engine:?}
-# database = {database:?}
-# query = "SELECT count(*) > 1000 FROM orders"
-# expect = {expect:?}
-"#,
-        database = database.map_or("app", String::as_str),
+        r#"[[component.databases.verify]]
+kind = "sql"
+engine = {engine:?}
+database = {database}
+query = "SELECT count(*) > 1000 FROM orders"
+expect = {expect:?}"#,
+        database = quoted(database.map_or("app", String::as_str)),
         expect = if engine == "postgres" { "t" } else { "1" }
     ))
 }

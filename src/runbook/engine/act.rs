@@ -302,6 +302,7 @@ impl Engine<'_> {
         };
         let message = Message {
             id: self.message_id(path, "told"),
+            run: self.log.with(|state| state.header.run.clone()),
             title: step.title_with(values),
             text,
             to,

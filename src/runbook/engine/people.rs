@@ -149,6 +149,7 @@ impl Engine<'_> {
             let message = Message {
                 // A question that is asked again gets a new id, so that its message is sent too.
                 id: self.message_id(path, &format!("asked-{}.{}", asked.first.seconds, asked.first.nanos)),
+                run: self.log.with(|state| state.header.run.clone()),
                 to,
                 title: step.title_with(values),
                 text: asked.ask.question.clone(),

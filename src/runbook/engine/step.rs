@@ -13,8 +13,8 @@ use crate::runbook::engine::scope::Scope;
 use crate::runbook::engine::{Engine, Flow, is_composite};
 use crate::runbook::error::RunbookError;
 use crate::runbook::model::{Action, Drill, OnFailure, Step};
-use crate::runbook::record::{Answer, Mode, OperatorAction, Record, StepEnd};
-use crate::runbook::state::{Progress, SKIPPED_IN_DRILL, StepState};
+use crate::runbook::record::{Answer, Mode, OperatorAction, Record, Skip, StepEnd};
+use crate::runbook::state::{Progress, StepState};
 
 /// How long to wait for a program that is still running after its run was interrupted.
 const SURVIVORS_LIMIT: Duration = Duration::from_secs(60);
@@ -64,8 +64,18 @@ impl Engine<'_> {
         if matches!(progress, None | Some(Progress::Ended(StepEnd::Failed))) {
             match self.is_due(scope, step) {
                 Due::Yes => {}
-                Due::No(why) => {
-                    self.end(&path, StepEnd::Skipped, Some(why))?;
+                Due::No(skip, why) => {
+                    let (step, end, output) = (path, StepEnd::Skipped, Value::Null);
+                    let (error, skip) = (Some(why), Some(skip));
+                    self.log.write(Record::Ended {
+                        step,
+                        end,
+                        output,
+                        status: None,
+                        error,
+                        by: None,
+                        skip,
+                    })?;
                     return Ok(Flow::On);
                 }
                 Due::Unclear(why) => {
@@ -99,7 +109,7 @@ impl Engine<'_> {
                     let unknown = output.get("not_told").filter(|_| matches!(step.action, Action::Notify(_)));
                     let error = unknown.and_then(Value::as_str).map(str::to_owned);
                     let (step, end) = (path.to_owned(), StepEnd::Done);
-                    self.log.write(Record::Ended { step, end, output, status, error, by })?;
+                    self.log.write(Record::Ended { step, end, output, status, error, by, skip: None })?;
                     return Ok(Flow::On);
                 }
                 Done::Failed { error, status, by, may_retry } => (error, status, by, may_retry),
@@ -120,6 +130,7 @@ impl Engine<'_> {
                 status,
                 error: Some(error.clone()),
                 by,
+                skip: None,
             })?;
             return self.failed(scope, step, path, error);
         }
@@ -146,9 +157,11 @@ impl Engine<'_> {
                 (state.ended(&needed), known.is_some_and(StepState::is_blocked))
             });
             match end {
-                Some(StepEnd::Failed) => return Due::No(format!("it needs {}, which failed", need.name)),
+                Some(StepEnd::Failed) => {
+                    return Due::No(Skip::Blocked, format!("it needs {}, which failed", need.name));
+                }
                 Some(StepEnd::Skipped) if is_blocked => {
-                    return Due::No(format!("it needs {}, which was left out", need.name));
+                    return Due::No(Skip::Blocked, format!("it needs {}, which was left out", need.name));
                 }
                 _ => {}
             }
@@ -156,17 +169,29 @@ impl Engine<'_> {
         let values = self.log.with(|state| scope.values(state, Some(step)));
         match step.when.as_ref().map(|when| (when.holds(&values), &when.text)) {
             None | Some((Ok(true), _)) => {}
-            Some((Ok(false), text)) => return Due::No(format!("`{text}` is false")),
+            Some((Ok(false), text)) => return Due::No(Skip::Condition, format!("`{text}` is false")),
             // If the condition cannot be evaluated, treat that as an ordinary step failure.
             Some((Err(error), _)) => return Due::Unclear(error),
         }
         let is_drill = self.log.with(|state| state.header.mode == Mode::Drill);
-        if is_drill && step.drill == Drill::Skip { Due::No(SKIPPED_IN_DRILL.into()) } else { Due::Yes }
+        if is_drill && step.drill == Drill::Skip {
+            Due::No(Skip::Drill, "this is a drill".into())
+        } else {
+            Due::Yes
+        }
     }
 
     fn end(&self, path: &str, end: StepEnd, error: Option<String>) -> Result<(), RunbookError> {
         let step = path.to_owned();
-        self.log.write(Record::Ended { step, end, output: Value::Null, status: None, error, by: None })
+        self.log.write(Record::Ended {
+            step,
+            end,
+            output: Value::Null,
+            status: None,
+            error,
+            by: None,
+            skip: None,
+        })
     }
 
     /// Marks a step as done, on the word of a person or its check. A person may supply the output.
@@ -179,6 +204,7 @@ impl Engine<'_> {
             status: None,
             error: None,
             by: Some(told.map_or(how, |told| told.by.as_str()).to_owned()),
+            skip: None,
         })?;
         Ok(Flow::On)
     }
@@ -268,7 +294,7 @@ fn unseen(alive: &[u32]) -> String {
 
 enum Due {
     Yes,
-    No(String),
+    No(Skip, String),
     Unclear(String),
 }
 

@@ -11,9 +11,9 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::hex;
 use crate::base::time::Timestamp;
 use crate::runbook::model::{Phase, Runbook};
-use crate::runbook::record::{Mode, Record, RunEnd, StepEnd};
+use crate::runbook::record::{Mode, Record, RunEnd, Skip, StepEnd};
 use crate::runbook::runs::Read;
-use crate::runbook::state::{Progress, RunState, SKIPPED_IN_DRILL, StepState, between};
+use crate::runbook::state::{Progress, RunState, StepState, between};
 
 pub use crate::runbook::report::text::{document, line};
 
@@ -93,6 +93,9 @@ pub struct StepReport {
     pub error: Option<String>,
     /// The summary that the step's command printed.
     pub summary: Option<String>,
+    /// False if the step was skipped without leaving work undone.
+    #[serde(skip)]
+    pub was_due: bool,
 }
 
 /// One line of the timeline.
@@ -167,6 +170,7 @@ fn step_report(path: &str, step: &StepState, now: Timestamp) -> StepReport {
         attempts: step.attempts,
         by: step.by.clone(),
         error: step.error.clone(),
+        was_due: step.attempts > 0 || step.progress != Progress::Ended(StepEnd::Skipped) || is_omitted(step),
         summary: step.output.get("summary").and_then(|text| text.as_str()).map(str::to_owned),
     }
 }
@@ -184,7 +188,7 @@ fn shortfall(step: &StepState) -> Option<String> {
 /// Whether skipping the step left work undone, unlike a branch that `when` did not take.
 fn is_omitted(step: &StepState) -> bool {
     let restores = ["restore", "rescue", "database", "plan"].contains(&step.kind.as_str());
-    step.is_blocked() || (restores && step.error.as_deref() == Some(SKIPPED_IN_DRILL))
+    step.is_blocked() || (restores && step.skip == Some(Skip::Drill))
 }
 
 /// Whether a drill reduced this recovery step to a dry run, whose time says nothing about the objective.

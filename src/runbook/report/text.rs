@@ -142,9 +142,7 @@ fn facts(report: &Report) -> Vec<(String, String)> {
         ));
     }
     // After a false alarm, `when` skips every recovery step, and there is no recovery to judge.
-    let was_needed = report.steps.iter().filter(|one| one.phase == "recovery").any(|one| {
-        one.attempts > 0 || report.gaps.iter().any(|gap| gap.starts_with(&format!("step {} ", one.step)))
-    });
+    let was_needed = report.steps.iter().any(|one| one.phase == "recovery" && one.was_due);
     if report.recovered_seconds.is_none() && was_needed {
         let answer = if report.gaps.is_empty() { "NO" } else { "NO: see the gaps" };
         facts.push(("Recovered".to_owned(), answer.to_owned()));

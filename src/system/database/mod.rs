@@ -22,6 +22,7 @@ pub mod redis;
 pub mod restore;
 pub mod spec;
 pub mod sqlite;
+pub mod task;
 pub mod throwaway;
 
 use crate::base::monitor::Interrupt;

@@ -14,15 +14,16 @@ use std::path::Path;
 
 use crate::base::hex;
 use crate::repo::attachment::{AttachedFile, Attachment};
-use crate::system::action::{Action, CommandLine, Operation, Stage, Stdin};
+use crate::system::action::{Action, Check, CommandLine, Operation, Stage, Stdin};
 use crate::system::database::manifest::{Database, Manifest};
 use crate::system::database::spec::Engine;
+use crate::system::database::task::{DumpTask, Task};
 
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
 const STAGED_MAX_BYTES: usize = 44;
 
 /// The end of the message about a tablespace that cannot be created.
-pub const WITHOUT_SPACES: &str = "databases are loaded into the server's default tablespace instead";
+const WITHOUT_SPACES: &str = "databases are loaded into the server's default tablespace instead";
 
 /// The destination of a restored database. Missing values are taken from the attachment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -43,6 +44,8 @@ pub struct Target {
     pub program: Vec<String>,
     /// Only these databases; all if empty.
     pub databases: Vec<String>,
+    /// Databases to leave out. The roles and users of the dump are restored even if no database is left.
+    pub without: Vec<String>,
     pub replace: bool,
     /// True if an interrupted run may already have moved the databases into place. Existing databases are
     /// then compared with the dump and kept.
@@ -88,6 +91,33 @@ pub fn actions(
         Engine::Redis => restore.redis(),
         Engine::Command => restore.program(),
     }
+}
+
+/// A question to a server about one database of a dump.
+pub struct Presence {
+    pub database: String,
+    /// Whether every server has this database. It then counts as present only if something was made in it.
+    pub is_common: bool,
+    /// Changes nothing. It is "done already" if the server has the database, and fails if none answers.
+    pub action: Action,
+}
+
+/// The questions that show which databases of `attachment` the server has; none for a dump without a server.
+pub fn presence(attachment: &Attachment, target: &Target) -> Vec<Presence> {
+    let engine = attachment.engine.as_deref().and_then(Engine::parse);
+    let Some(engine) = engine.filter(|engine| is_staged(*engine)) else { return Vec::new() };
+    let target = target.completed(attachment, engine);
+    let restore = Restore { attachment, manifest: None, target: &target, engine };
+    let ask = |file: &AttachedFile| {
+        let (database, is_postgres) = (file.subject.clone(), engine == Engine::Postgres);
+        let command =
+            if is_postgres { restore.postgres_has(&database) } else { restore.mysql_has(&database) };
+        let title = format!("look for the database {database}");
+        let action = restore.action(Task::Find(database.clone()), title, &[], vec![command.clone()]);
+        let action = Action { check: Some(Check::Prints { command, text: "1".into() }), ..action };
+        Presence { is_common: is_postgres && postgres::is_common(&database), database, action }
+    };
+    restore.files("dump").map(ask).collect()
 }
 
 impl Target {
@@ -174,21 +204,23 @@ impl Restore<'_> {
         }
     }
 
-    fn action(&self, id: &str, title: String, needs: &[&str], commands: Vec<CommandLine>) -> Action {
+    fn action(&self, task: Task, title: String, needs: &[Task], commands: Vec<CommandLine>) -> Action {
         let name = &self.attachment.name;
+        let compared = if let Task::Verify(database) = &task { self.expectations(database) } else { None };
         Action {
             // A partial load would block a retry, unless it may be replaced or used a temporary name.
             repeatable: self.target.replace || is_staged(self.engine),
-            rows: id.strip_prefix("verify:").and_then(|name| self.expectations(name)).map(Database::rows),
-            needs: needs.iter().map(|need| format!("database:{name}:{need}")).collect(),
-            ..Action::new(format!("database:{name}:{id}"), title, Stage::Databases, commands)
+            rows: compared.map(Database::rows),
+            needs: needs.iter().map(|need| need.id(name)).collect(),
+            dump: Some(DumpTask { name: name.clone(), task: task.clone() }),
+            ..Action::new(task.id(name), title, Stage::Databases, commands)
         }
     }
 
     /// The action that writes the dump to the file `path`.
     fn place(&self, path: &str, title: String, commands: Vec<CommandLine>) -> Action {
         let writes = self.target.chroot.is_none().then(|| path.to_owned());
-        Action { writes, ..self.action("load", title, &[], commands) }
+        Action { writes, ..self.action(Task::Whole, title, &[], commands) }
     }
 
     fn expectations(&self, database: &str) -> Option<&Database> {
@@ -210,16 +242,22 @@ pub fn replaces_unasked(action: &Action, dump: &Attachment) -> bool {
         && commands.iter().any(reads)
 }
 
-/// True if the action `id` does not change existing data.
-pub fn touches_nothing(id: &str) -> bool {
-    [":begin", ":roles", ":tablespaces", ":load:", ":verify:"].iter().any(|part| id.contains(part))
-        && !id.split_once(":load:").is_some_and(|(_, name)| postgres::is_common(name))
+/// True if `task` does not change existing data.
+pub fn touches_nothing(task: &Task) -> bool {
+    match task {
+        Task::Begin | Task::Roles | Task::RolesKept | Task::Tablespaces | Task::Verify(_) => true,
+        Task::Load(name) => !postgres::is_common(name),
+        _ => false,
+    }
 }
 
-/// The database that is restored once the action `id` is done.
-pub fn completes(id: &str) -> Option<&str> {
-    let common = id.split_once(":load:").map(|(_, name)| name).filter(|name| postgres::is_common(name));
-    id.split_once(":place:").map(|(_, name)| name).or(common)
+/// The database that is restored once `task` is done.
+pub fn completes(task: &Task) -> Option<&str> {
+    match task {
+        Task::Place(name) => Some(name),
+        Task::Load(name) if postgres::is_common(name) => Some(name),
+        _ => None,
+    }
 }
 
 /// True if databases are loaded under another name first.

@@ -13,6 +13,7 @@
 use crate::system::action::{Action, Check, CommandLine, Operation, Stage};
 use crate::system::database::restore::Target;
 use crate::system::database::spec::Engine;
+use crate::system::database::task::{DumpTask, Task};
 
 /// The directory for the servers of a run, below the root.
 const DATA: &str = ".lifeboat-databases";
@@ -212,11 +213,12 @@ impl Throwaway {
         let bin = self.bin_dir.as_deref().unwrap_or_default();
         let (base, dir, port) = (self.base(), self.directory(), self.port.to_string());
         let words = ["sh", "-c", &script, "sh", &base, &dir, &self.account, bin, &port, self.engine.name()];
-        let id = format!("database:{}:server", self.name);
+        let id = Task::Server.id(&self.name);
         let title = format!("start a temporary server for {} at {} port {}", self.name, dir, self.port);
         Action {
             check: Some(Check::Succeeds(self.asks())),
             volatile: true,
+            dump: Some(DumpTask { name: self.name.clone(), task: Task::Server }),
             ..Action::new(id, title, Stage::Databases, vec![CommandLine::new(words)])
         }
     }

@@ -11,12 +11,15 @@ use crate::repo::attachment::Attachment;
 use crate::repo::snapshot::Snapshot;
 use crate::system::action::{Action, Operation};
 use crate::system::database::manifest::Manifest;
+use crate::system::database::task::Task;
 use crate::text::format;
 
 /// An action for display.
 #[derive(Serialize)]
 pub struct ActionRow<'a> {
     id: &'a str,
+    #[serde(skip)]
+    task: Option<&'a Task>,
     title: &'a str,
     commands: Vec<String>,
     /// Omitted if nothing was run.
@@ -40,6 +43,7 @@ pub fn row_of<'a>(action: &'a Action, snapshot: &str) -> ActionRow<'a> {
     };
     ActionRow {
         id: &action.id,
+        task: action.task(),
         title: &action.title,
         commands,
         duration_seconds: None,
@@ -96,8 +100,8 @@ fn not_compared<'a>(
     }
     let Some(manifest) = manifest else { return vec![&attachment.name] };
     let is_loaded = |name: &str| {
-        let ends = [format!(":load:{name}"), ":load".to_owned()];
-        actions.iter().any(|action| ends.iter().any(|end| action.id.ends_with(end)))
+        let loads = [Task::Load(name.to_owned()), Task::Whole];
+        actions.iter().any(|action| action.task.is_some_and(|task| loads.contains(task)))
     };
     let unknown = manifest.databases.iter().filter(|one| one.expect.is_empty());
     unknown.map(|one| one.name.as_str()).filter(|name| is_loaded(name)).collect()

@@ -31,6 +31,7 @@ use crate::system::database::caveats;
 use crate::system::database::manifest::{self, Manifest};
 use crate::system::database::restore::{self, Target};
 use crate::system::database::spec::Engine;
+use crate::system::database::task::{Cause, Task};
 use crate::text::escape;
 
 const MANIFEST_MAX_BYTES: u64 = 64 << 20;
@@ -227,9 +228,9 @@ impl Loading<'_> {
                     done.insert(&action.id);
                 }
                 Err(error) => {
-                    let failure = Failure::from(error);
+                    let (cause, failure) = (error.cause, Failure::from(error));
                     rows.failed = Some(failure.message().to_owned());
-                    let hint = hint(self.attachment, &failure);
+                    let hint = hint(self.attachment, &failure, cause);
                     failures.push((failure.context(format!("cannot {}", action.title)), hint, action));
                     if self.interrupt.is_set() {
                         break;
@@ -239,11 +240,14 @@ impl Loading<'_> {
         }
         let of = |is_there: bool| {
             let own = actions.iter().filter(|action| done.contains(action.id.as_str()) == is_there);
-            own.filter_map(|action| restore::completes(&action.id)).collect::<Vec<_>>()
+            own.filter_map(|action| restore::completes(action.task()?)).collect::<Vec<_>>()
         };
         // A database whose tables are in place may still lack its views and routines.
         let open = actions.iter().filter(|action| !done.contains(action.id.as_str()));
-        let open = open.filter_map(|action| Some(action.id.split_once(":programs:")?.1));
+        let open = open.filter_map(|action| match action.task()? {
+            Task::Programs(name) => Some(name.as_str()),
+            _ => None,
+        });
         let open: BTreeSet<&str> = open.chain(of(false)).collect();
         let lacking = format!("not completely restored: {}", Vec::from_iter(open.clone()).join(", "));
         let missing: String = open.iter().map(|name| format!(" --only {}", escape::shell(name))).collect();
@@ -290,15 +294,15 @@ impl RestoreArgs {
 }
 
 /// Suggests what to do about `failure`, if its reason is known.
-fn hint(attachment: &Attachment, failure: &Failure) -> Option<String> {
+fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Option<String> {
     let engine = attachment.engine.as_deref().unwrap_or_default();
-    let occupied = ["already exist", "is there already"];
-    if occupied.iter().any(|text| failure.message().contains(text)) {
+    // The servers say "already exists" of an object in a database that is loaded in place.
+    if cause == Some(Cause::Exists) || failure.message().contains("already exists") {
         let how = "--to loads it into another place; --replace replaces the existing data, once the new data \
                    are loaded and compared";
         return Some(how.into());
     }
-    if let Some(hint) = server::how_to_start(engine, failure.message()) {
+    if let Some(hint) = server::how_to_start(engine, failure.message(), cause == Some(Cause::NotInstalled)) {
         return Some(hint);
     }
     if engine == "postgres" && failure.message().contains(" does not exist\n") {
@@ -320,7 +324,7 @@ fn hint(attachment: &Attachment, failure: &Failure) -> Option<String> {
 
 /// Suggests what to do if nothing was restored because `action` has failed.
 fn next(action: &Action) -> String {
-    if restore::touches_nothing(&action.id) {
+    if action.task().is_some_and(restore::touches_nothing) {
         return "the existing data are unchanged; the same command continues where this one ended".into();
     }
     "earlier steps are not undone; --dry-run shows all commands".into()

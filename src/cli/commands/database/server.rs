@@ -16,20 +16,13 @@ const POSTGRES_OWN: usize = 3;
 /// Directories in the data directory of a new MariaDB.
 const MARIADB_OWN: [&str; 4] = ["mysql", "performance_schema", "sys", "lost+found"];
 
-/// Parts of error messages that mean that no server is running, or that its programs are missing.
-const NO_SERVER: [&str; 7] = [
-    "Is the server running",
-    "there is no account",
-    "Connection refused",
-    "ERROR 2002 ",
-    "ERROR 2003 ",
-    "cannot run psql",
-    "cannot run mariadb",
-];
+/// What the clients of PostgreSQL, MySQL and MariaDB print if no server is running.
+const NO_SERVER: [&str; 4] = ["Is the server running", "Connection refused", "ERROR 2002 ", "ERROR 2003 "];
 
-/// The command that starts a server of `engine` on this machine, if `message` means that none is running.
-pub fn how_to_start(engine: &str, message: &str) -> Option<String> {
-    if !NO_SERVER.iter().any(|part| message.contains(part)) {
+/// The command that starts a server of `engine` on this machine, if its programs are missing or a client's
+/// `message` means that none is running.
+pub fn how_to_start(engine: &str, message: &str, lacks_programs: bool) -> Option<String> {
+    if !lacks_programs && !NO_SERVER.iter().any(|part| message.contains(part)) {
         return None;
     }
     let looked_for = looked_for(message);
@@ -186,7 +179,7 @@ mod tests {
 
     #[test]
     fn the_command_fits_what_is_installed() {
-        assert_eq!(how_to_start("postgres", "ERROR: the role is missing"), None);
+        assert_eq!(how_to_start("postgres", "ERROR: the role is missing", false), None);
         let root = tempfile::tempdir().unwrap();
         let make = |path: &str| fs::create_dir_all(root.path().join(path)).unwrap();
         make("etc/debian_version");

@@ -18,6 +18,7 @@ use crate::plan::explain::{estimate, verdict};
 use crate::plan::forecast::State;
 use crate::plan::{explain, saved};
 use crate::sys::clock::SystemClock;
+use crate::system::database::task::Cause;
 use crate::text::{escape, format};
 
 /// Runs the command, and sends notifications as for a restore with the plan's name.
@@ -103,8 +104,7 @@ fn warn(record: &RunRecord, context: &Context) {
         let (run, when) = (escape::text(&record.run), format::timestamp(record.finished));
         context.output.warn(&format!("run {run} already applied this plan at {when}; nothing was done now"));
     }
-    let mut reasons = record.steps.iter().filter_map(|step| step.why.as_deref());
-    if reasons.any(|why| why.contains("these databases already exist")) {
+    if record.steps.iter().any(|step| step.cause == Some(Cause::Exists)) {
         context.output.warn(
             "to replace existing databases, and LOSE what they have now, set `method = \"replace\"` in \
              their component and apply the plan file again; `lifeboat database restore` loads single ones",

@@ -60,7 +60,9 @@ impl Operator for People {
                 }
             }
             Ending::Waiting(why) => self.output.warn(&format!("{id} needs a person: {}", escape::text(why))),
-            Ending::Skipped(why) => self.output.note(&format!("skip   {id}  {}", escape::text(why))),
+            Ending::Skipped(why) => {
+                self.output.note(&format!("skip   {id}  {}", escape::text(&why.to_string())))
+            }
         }
     }
 

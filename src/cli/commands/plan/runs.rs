@@ -132,7 +132,7 @@ pub fn show(name: &str, context: &Context) -> CommandResult {
     for step in &record.steps {
         let expected =
             step.predicted.as_ref().map(|bar| format::seconds(bar.expected_seconds)).unwrap_or_default();
-        table.row([step.id.clone(), step.state.clone(), format::seconds(step.seconds), expected]);
+        table.row([step.id.clone(), step.state.to_string(), format::seconds(step.seconds), expected]);
     }
     context.output.text(&summary(&record))?;
     context.output.table(&table)

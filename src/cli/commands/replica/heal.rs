@@ -19,13 +19,21 @@ use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::store::replicas::compare::Depth;
 
-pub const ALL_DAMAGED: &str = "all copies are damaged";
+/// Why an object could not be repaired.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Obstacle {
+    AllDamaged,
+    Other(&'static str),
+}
 
 /// An object that could not be repaired.
 #[derive(Serialize)]
 pub struct Unrepaired {
     pub key: String,
     pub why: &'static str,
+    /// True if no replica has a good copy.
+    #[serde(skip)]
+    pub is_lost: bool,
 }
 
 /// The damaged objects found, split by whether they were repaired.
@@ -65,11 +73,15 @@ pub fn heal(
             false if spares.contains(body) => Verdict::Good,
             false => Verdict::Bad,
         };
-        match good_copy(client, &key, &judge)
-            .and_then(|good| if is_dry_run { Ok(()) } else { spread(client, &key, &good, keep) })
-        {
+        match good_copy(client, &key, &judge).and_then(|good| {
+            if is_dry_run { Ok(()) } else { spread(client, &key, &good, keep).map_err(Obstacle::Other) }
+        }) {
             Ok(()) => healed.repaired.push(name.clone()),
-            Err(why) => healed.unrepaired.push(Unrepaired { key: name.clone(), why }),
+            Err(obstacle) => {
+                let why = if let Obstacle::Other(why) = obstacle { why } else { "all copies are damaged" };
+                let is_lost = obstacle == Obstacle::AllDamaged;
+                healed.unrepaired.push(Unrepaired { key: name.clone(), why, is_lost });
+            }
         }
     }
     Ok(healed)
@@ -88,7 +100,7 @@ fn spares(client: &Client, key: &Key) -> Vec<Bytes> {
 }
 
 /// A verified copy of `key`.
-fn good_copy(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> Result<Bytes, &'static str> {
+fn good_copy(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> Result<Bytes, Obstacle> {
     let mut copies: Vec<Bytes> = Vec::new();
     client.each_copy(key, limits::PACK_MAX_BYTES, |body| {
         copies.push(body);
@@ -108,13 +120,15 @@ fn good_copy(client: &Client, key: &Key, judge: &dyn Fn(&Bytes) -> Verdict) -> R
         Some(first) => match good.iter().find(|body| votes(body) * 2 > total) {
             Some(most) => most,
             None if good.iter().all(|body| body == first) => first,
-            None => return Err("several copies are valid, but differ, and no majority decides"),
+            None => {
+                return Err(Obstacle::Other("several copies are valid, but differ, and no majority decides"));
+            }
         },
         // A majority proves nothing: a damaged copy may have been copied, or a power cut has hit two disks.
         None if verdicts.contains(&Verdict::Unknown) => {
-            return Err("this key cannot tell which copy is right; use a restorer's");
+            return Err(Obstacle::Other("this key cannot tell which copy is right; use a restorer's"));
         }
-        None => return Err(ALL_DAMAGED),
+        None => return Err(Obstacle::AllDamaged),
     };
     Ok(Bytes::clone(chosen))
 }

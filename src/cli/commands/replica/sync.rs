@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::monitor::{Event, Monitor as _};
 use crate::base::role::Role;
-use crate::cli::commands::replica::heal::{ALL_DAMAGED, Healed, heal};
+use crate::cli::commands::replica::heal::{Healed, heal};
 use crate::cli::commands::replica::{SyncArgs, status};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -196,7 +196,7 @@ fn told(args: &SyncArgs, synced: &[&Synced], healed: &Healed) -> String {
         for one in &healed.unrepaired {
             text.push_str(&format!("NOT repaired: {} ({})\n", escape::text(&one.key), one.why));
         }
-        if healed.unrepaired.iter().any(|one| one.why == ALL_DAMAGED) {
+        if healed.unrepaired.iter().any(|one| one.is_lost) {
             text.push_str(
                 "`lifeboat check --read-data` shows what is affected; then run `lifeboat repair`\n",
             );

@@ -1,7 +1,7 @@
 //! The two questions of a rescue: which hosts are lost, and where to restore them.
 
 use std::collections::BTreeSet;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 
 use crate::base::moment;
 use crate::base::time::Clock as _;
@@ -14,6 +14,8 @@ use crate::repo::choose::{SnapshotList, host_of};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::twins;
+use crate::rescue::context::root_of;
+use crate::rescue::error::RescueError;
 use crate::rescue::state::Rescue;
 use crate::rescue::whole::{is_selected, name_of};
 use crate::sys::clock::SystemClock;
@@ -77,6 +79,10 @@ pub fn ask(
         Some(target) => absolute(target),
         None => place()?,
     };
+    root_of(&target)?;
+    if target.components().any(|name| name == Component::ParentDir) {
+        return Err(RescueError::Target { path: target, why: "its path contains `..`" }.into());
+    }
     if target == Path::new("/") && names.is_empty() && there.len() > 1 {
         // This machine can replace only one host; assume the host with the same name.
         names.push(own_host(context)?);

@@ -11,8 +11,8 @@ use crate::repo::layout::host_for_key;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::rescue::host::Host;
-use crate::rescue::record::{Rehearsal, Verdict};
-use crate::rescue::whole::{FILES, is_selected, of_nothing};
+use crate::rescue::record::{FILES, Rehearsal, Verdict};
+use crate::rescue::whole::{is_selected, of_nothing};
 use crate::sys::clock::SystemClock;
 
 /// A snapshot that cannot be restored, with the reason.
@@ -64,7 +64,7 @@ pub fn note(hosts: &mut Vec<Host>, damaged: &[Damaged], asked: &Asked) {
 /// no snapshot of the job is readable, inserts the placeholder.
 fn job<'a>(hosts: &'a mut Vec<Host>, name: &str, mut nothing: Rehearsal) -> &'a mut Rehearsal {
     let host = hosts.iter().position(|host| host.name == name).unwrap_or_else(|| {
-        hosts.push(Host { name: name.to_owned(), plan: None, jobs: Vec::new() });
+        hosts.push(Host::without_plan(name, Vec::new()));
         hosts.len() - 1
     });
     let jobs = &mut hosts[host].jobs;

@@ -13,7 +13,7 @@ use crate::cli::commands::drill::finish::begun;
 use crate::cli::commands::drill::show::objectives;
 use crate::cli::commands::plan::operator::People;
 use crate::cli::commands::rescue::ask::Asked;
-use crate::cli::commands::rescue::{again, damaged, room, show};
+use crate::cli::commands::rescue::{damaged, room, show};
 use crate::cli::commands::runbook::begin::operator;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
@@ -35,12 +35,13 @@ use crate::rescue::host::{self, Host};
 use crate::rescue::jobs::{Job, jobs, keep_apart};
 use crate::rescue::record::Rehearsal;
 use crate::rescue::state::{Loading, Rescue};
-use crate::rescue::whole::{database_of, is_selected};
+use crate::rescue::whole::is_selected;
 use crate::rescue::{self, used};
 use crate::sys::clock::SystemClock;
 use crate::sys::file::create_private_dir;
 use crate::sys::lock::{Lock, LockError};
 use crate::sys::process::with_variables;
+use crate::system::database::task::{Cause, Task};
 use crate::text::{escape, format};
 
 /// How long to wait for the processes of an interrupted session to exit.
@@ -164,7 +165,7 @@ pub fn prepare(
     for (host, job) in &asked.missing {
         match hosts.iter_mut().find(|known| known.name == *host) {
             Some(own) => own.jobs.push(job.clone()),
-            None => hosts.push(Host { name: host.clone(), plan: None, jobs: vec![job.clone()] }),
+            None => hosts.push(Host::without_plan(host, vec![job.clone()])),
         }
     }
     damaged::note(&mut hosts, &damaged, asked);
@@ -191,14 +192,17 @@ fn expect_servers(
 ) -> Result<(), Failure> {
     let reading = reading(indexed, context.interrupt()?);
     let safeguards = safeguards(&context.repository(None)?, context)?;
-    for step in plan.content.steps.iter().filter(|step| step.id.ends_with(":begin")) {
+    for step in plan.content.steps.iter().filter(|step| step.does(&Task::Begin)) {
         let snapshot = asked.snapshot_list.snapshots.iter().find(|one| one.id == step.snapshot);
         let (Work::Action(action), Some(snapshot)) = (&step.work, snapshot) else { continue };
-        let dump = snapshot.attachments.iter().find(|dump| Some(dump.name.as_str()) == database_of(step));
+        let name = step.dump().map_or("", |dump| dump.name.as_str());
+        let dump = snapshot.attachments.iter().find(|dump| dump.name == name);
         let engine = dump.and_then(|dump| dump.engine.as_deref()).unwrap_or_default();
         let looked = Loader::new(reading, snapshot, &safeguards).execute(action, &Inherited::default());
-        if let Some(hint) = looked.err().and_then(|error| how_to_start(engine, &error.why)) {
-            let name = database_of(step).unwrap_or_default();
+        if let Some(hint) = looked
+            .err()
+            .and_then(|error| how_to_start(engine, &error.why, error.cause == Some(Cause::NotInstalled)))
+        {
             context.output.warn(&format!("no server runs for the database {}: {hint}", escape::text(name)));
         }
     }
@@ -235,22 +239,21 @@ pub fn execute(
                 rescue.loading.extend(loading);
                 rescue.save(&state_dir)
             };
-            Ok(host::execute(carrying, host, confirmed, &mut begins)?)
+            Ok(rescue::run::execute(carrying, host, confirmed, &mut begins)?)
         });
-        if matches!(&carried, Ok(false)) || matches!(&carried, Err(one) if one.kind() == ErrorKind::Waiting) {
+        if matches!(&carried, Ok(None)) || matches!(&carried, Err(one) if one.kind() == ErrorKind::Waiting) {
             used::write(&marks, &state_dir)?;
         }
-        let is_over = carried.inspect_err(|failure| {
+        let loads = carried.inspect_err(|failure| {
             // An unconfirmed rescue never started, so discard it and let the next one use newer snapshots.
             if !is_begun && failure.kind() == ErrorKind::Waiting {
                 let _ = rescue.remove(&state_dir);
             }
         })?;
-        if let Some(plan) = host.plan.as_ref().filter(|_| !is_over) {
+        if let Some(plan) = host.plan.as_ref().filter(|_| loads.is_none()) {
             return Err(waits(plan));
         }
-        again::compare(host, context, indexed)?;
-        rescue.has_loaded(&again::loaded_of(host), &state_dir)?;
+        rescue.has_loaded(&loads.unwrap_or_default(), &state_dir)?;
         used::end(&host.jobs, SystemClock.now(), &state_dir)?;
         is_begun = true;
         if !is_new {

@@ -13,16 +13,15 @@ use crate::cli::exit::Failure;
 use crate::plan::artefact::Plan;
 use crate::plan::build::look::{LOADED_TIMES, existing};
 use crate::repo::choose::SnapshotList;
-use crate::rescue::state::{Loading, loaded};
-use crate::rescue::whole::database_of;
+use crate::rescue::state::{Loading, loaded, loading_of};
 use crate::sys::space::free;
+use crate::system::database::task::Task;
 use crate::text::{escape, format};
 
 /// Reports, per file system, the space that the databases need and the space left after restoring files.
 pub fn report_space(plans: &[&Plan], snapshot_list: &SnapshotList, context: &Context) -> Result<(), Failure> {
-    let steps = plans.iter().flat_map(|plan| &plan.content.steps).filter(|step| step.id.ends_with(":begin"));
-    let dumps: BTreeSet<Loading> =
-        steps.filter_map(|step| Some((step.snapshot, database_of(step)?.to_owned()))).collect();
+    let steps = plans.iter().flat_map(|plan| &plan.content.steps).filter(|step| step.does(&Task::Begin));
+    let dumps: BTreeSet<Loading> = steps.filter_map(loading_of).collect();
     let mut by_device = BTreeMap::new();
     for (id, name) in dumps.difference(&loaded(&context.state_dir()?)) {
         let mut own =

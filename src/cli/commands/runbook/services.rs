@@ -161,7 +161,6 @@ impl CliServices {
     fn send(&self, notifications: &Notifications, message: &Message, who: &str) -> Result<EventId, String> {
         let digest = blake3::hash(format!("{}\0{who}", message.id).as_bytes()).to_hex();
         let event_id = EventId::parse(&digest[..12]).ok_or("cannot derive an event id")?;
-        let run = message.id.split('/').next().unwrap_or_default();
         let outcome = match message.severity {
             Severity::Info => Outcome::Notice,
             _ => Outcome::Failed,
@@ -172,7 +171,7 @@ impl CliServices {
         event.severity = message.severity;
         event.text = message.text.clone();
         event.is_drill = message.is_drill;
-        event.details.insert("run".into(), run.to_owned());
+        event.details.insert("run".into(), message.run.clone());
         if let Some(asks) = &message.asks {
             event.links = self.invitations(asks, who);
             if !event.links.is_empty() {

@@ -47,7 +47,7 @@ pub fn expect_restored(name: &str, context: &Context) -> Result<(), Failure> {
     opened.finish();
     let is_own = |one: &&Snapshot| one.host == host && one.job.as_deref() == Some(name);
     let Some(snapshot) = newest.iter().find(is_own) else { return Ok(()) };
-    for source in snapshot.sources.iter().map(Path::new) {
+    for source in &snapshot.source_paths() {
         let count = count_files(source);
         if count < FILES_MAX && has_more_files(&opened, snapshot, source, 2 * count)? {
             let (source, host, name) = (escape::path(source), escape::shell(&host), escape::shell(name));

@@ -4,7 +4,7 @@
 //! previous snapshot of the same host and job.
 
 use std::fmt;
-use std::path::Path;
+use std::path::PathBuf;
 use std::str::FromStr;
 
 use crate::base::moment;
@@ -13,6 +13,7 @@ use crate::repo::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::choose::host_of;
 use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::Snapshot;
+use crate::text::escape;
 
 /// Minimum length of an id prefix.
 const ID_DIGITS_MIN: usize = 4;
@@ -107,7 +108,7 @@ pub struct Filter {
     /// All of these tags.
     pub tags: Vec<String>,
     /// A source that is or contains one of these absolute paths.
-    pub paths: Vec<String>,
+    pub paths: Vec<PathBuf>,
     /// A complete database dump with this name; an empty name matches any dump.
     pub dump: Option<String>,
     /// This machine's id. Its snapshots are preferred if several active machines share its host name.
@@ -117,8 +118,7 @@ pub struct Filter {
 impl Filter {
     pub fn fits(&self, snapshot: &Snapshot) -> bool {
         let has_job = || snapshot.job.as_ref().is_some_and(|job| self.jobs.contains(job));
-        let has_path =
-            |path: &String| snapshot.sources.iter().any(|source| Path::new(path).starts_with(source));
+        let has_path = |path: &PathBuf| snapshot.source_paths().iter().any(|source| path.starts_with(source));
         (self.hosts.is_empty() || self.hosts.iter().any(|wanted| is_machine(wanted, snapshot)))
             && (self.jobs.is_empty() || has_job())
             && self.tags.iter().all(|tag| snapshot.tags.contains(tag))
@@ -157,8 +157,8 @@ fn holds_dump(snapshot: &Snapshot, name: &str) -> bool {
 
 impl fmt::Display for Filter {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let options =
-            [("host", &self.hosts), ("job", &self.jobs), ("tag", &self.tags), ("path", &self.paths)];
+        let paths: Vec<String> = self.paths.iter().map(escape::path).collect();
+        let options = [("host", &self.hosts), ("job", &self.jobs), ("tag", &self.tags), ("path", &paths)];
         options.iter().try_for_each(|(name, values)| {
             values.iter().try_for_each(|value| write!(f, " --{name} {value}"))
         })?;

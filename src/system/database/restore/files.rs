@@ -4,6 +4,7 @@ use crate::system::action::{Action, CommandLine};
 use crate::system::database::redis;
 use crate::system::database::restore::{Restore, RestoreError, wrong};
 use crate::system::database::sqlite::COPY;
+use crate::system::database::task::Task;
 
 /// Removes the files of an unfinished attempt, including those that it had moved into place, unless a server
 /// has run on them.
@@ -296,7 +297,7 @@ impl Restore<'_> {
         let mut command = target.script("", &[]);
         (command.argv, command.user, command.stdin) = (words, target.run_as.clone(), self.entry(file));
         // `repeatable` carries the permission to replace, which the executor requires of this engine.
-        Ok(vec![Action { repeatable: target.replace, ..self.action("load", title, &[], vec![command]) }])
+        Ok(vec![Action { repeatable: target.replace, ..self.action(Task::Whole, title, &[], vec![command]) }])
     }
 
     /// Commands that fail if `path` exists; empty if it may be replaced.

@@ -15,6 +15,7 @@ use crate::system::database::manifest::Database;
 use crate::system::database::mysql::{literal, quoted};
 use crate::system::database::restore::{Restore, RestoreError, Stages};
 use crate::system::database::spec::Engine;
+use crate::system::database::task::{DIFFERS, EXISTS, Task};
 
 /// The marker table; it exists when all tables of a database are loaded.
 const LOADED: &str = "lifeboat_loaded";
@@ -67,13 +68,13 @@ impl Restore<'_> {
         for (file, stage) in dumps.iter().zip(&stages) {
             actions.push(self.mysql_load(file, stage));
             let compare = self.mysql_compare(stage);
-            let last = if compare.is_some() { "verify" } else { "load" };
+            let last = if compare.is_some() { Task::Verify } else { Task::Load };
             actions.extend(compare);
             let aside = ", and the old ones out of the way; foreign keys to them are created again";
             let aside = if self.target.replace { aside } else { "" };
             let title = format!("move the tables of {} into place{aside}", stage.name);
-            let (id, last) = (format!("place:{}", stage.name), format!("{last}:{}", stage.name));
-            places.push(self.action(&id, title, &[&last], self.mysql_move(stage)));
+            let (place, last) = (Task::Place(stage.name.clone()), last(stage.name.clone()));
+            places.push(self.action(place, title, &[last], self.mysql_move(stage)));
             places.extend(self.target.resumes.then(|| self.mysql_rows(file, stage)));
         }
         // Load all databases before moving any, so that an interrupted run can reuse what it has loaded.
@@ -83,17 +84,18 @@ impl Restore<'_> {
         let users = self.files("globals").next();
         let users = users.map(|file| vec![self.with_client(GRANT, &[], None, self.entry(&file.path))]);
         let ids = |actions: &[Action]| actions.iter().map(|action| action.id.clone()).collect();
-        let grant = |id: &str, title: &str, actions: &[Action]| {
-            let made = |users: &Vec<CommandLine>| self.action(id, title.into(), &["begin"], users.clone());
+        let grant = |task: Task, title: &str, actions: &[Action]| {
+            let made =
+                |users: &Vec<CommandLine>| self.action(task, title.into(), &[Task::Begin], users.clone());
             users.as_ref().map(|users| Action { after: ids(actions), ..made(users) })
         };
-        actions.extend(grant("users", "create users, and grant them their rights", &actions));
+        actions.extend(grant(Task::Users, "create users, and grant them their rights", &actions));
         let before: Vec<String> = ids(&actions);
         for stage in &stages {
             actions.push(Action { after: before.clone(), ..self.mysql_programs(stage) });
         }
         if self.files("programs").next().is_some() {
-            actions.extend(grant("rights", "grant rights on routines", &actions));
+            actions.extend(grant(Task::Rights, "grant rights on routines", &actions));
         }
         Ok(actions)
     }
@@ -140,9 +142,15 @@ impl Restore<'_> {
         } else {
             stages.iter().map(look).collect()
         };
-        let complaint = ["these databases already exist:"];
+        let complaint = [EXISTS];
         let look = self.with_client(FINDS_NOTHING, &complaint, None, Stdin::Text(looks));
-        self.action("begin", "inspect the server".into(), &[], vec![look])
+        self.action(Task::Begin, "inspect the server".into(), &[], vec![look])
+    }
+
+    /// Prints 1 if the server has the database `name`.
+    pub(super) fn mysql_has(&self, name: &str) -> CommandLine {
+        let query = "SELECT COUNT(*) > 0 FROM information_schema.schemata WHERE schema_name";
+        self.mysql_client(None).reads(format!("{query} = {};\n", literal(name)))
     }
 
     fn mysql_load(&self, file: &AttachedFile, stage: &Stages) -> Action {
@@ -176,13 +184,16 @@ impl Restore<'_> {
         );
         let check = Check::Prints { command: self.mysql_client(None).reads(query), text: "1".into() };
         let title = format!("load the tables of {name}");
-        Action { check: Some(check), ..self.action(&format!("load:{name}"), title, &["begin"], commands) }
+        Action {
+            check: Some(check),
+            ..self.action(Task::Load(name.clone()), title, &[Task::Begin], commands)
+        }
     }
 
     fn mysql_compare(&self, stage: &Stages) -> Option<Action> {
         let queries = comparison(self.expectations(&stage.name)?);
-        let complaint = "the data differ from the dump:";
-        let (id, load) = (format!("verify:{}", stage.name), format!("load:{}", stage.name));
+        let complaint = DIFFERS;
+        let (task, load) = (Task::Verify(stage.name.clone()), Task::Load(stage.name.clone()));
         let title = format!("compare the tables of {} with their dump", stage.name);
         if self.target.resumes {
             let place = format!(
@@ -193,7 +204,7 @@ impl Restore<'_> {
             );
             let look =
                 self.with_client(FINDS_NOTHING_THERE, &[complaint, &place], None, Stdin::Text(queries));
-            return Some(self.action(&id, title, &[&load], vec![look]));
+            return Some(self.action(task, title, &[load], vec![look]));
         }
         let look = self.with_client(FINDS_NOTHING, &[complaint], Some(&stage.loaded), Stdin::Text(queries));
         let query = format!(
@@ -203,7 +214,7 @@ impl Restore<'_> {
         );
         // Skip the comparison if the tables have already been moved out of the temporary database.
         let check = Check::Prints { command: self.mysql_client(None).reads(query), text: "1".into() };
-        Some(Action { check: Some(check), ..self.action(&id, title, &[&load], vec![look]) })
+        Some(Action { check: Some(check), ..self.action(task, title, &[load], vec![look]) })
     }
 
     /// Moves the new tables of a database into place, and the old ones out of the way, unless that was
@@ -287,7 +298,7 @@ impl Restore<'_> {
             "SET FOREIGN_KEY_CHECKS = 0;\nDROP DATABASE IF EXISTS {old};\nDROP DATABASE IF EXISTS {loaded};\n"
         )));
         let title = format!("create the views, routines, triggers and events of {}", stage.name);
-        self.action(&format!("programs:{}", stage.name), title, &[&format!("place:{}", stage.name)], commands)
+        self.action(Task::Programs(stage.name.clone()), title, &[Task::Place(stage.name.clone())], commands)
     }
 }
 

@@ -15,6 +15,7 @@ use crate::system::database::manifest::{Database, POSTGRES_TABLES};
 use crate::system::database::postgres::conninfo;
 use crate::system::database::postgres::roles::{KEPT, literal};
 use crate::system::database::restore::{Restore, RestoreError, Stages, WITHOUT_SPACES, wrong};
+use crate::system::database::task::{DIFFERS, EXISTS, Task};
 
 /// The maintenance database, which always exists and is used for connecting.
 const COMMON: &str = "postgres";
@@ -135,12 +136,12 @@ impl Restore<'_> {
         let globals = ids(&actions[1..]);
         let mut places = Vec::new();
         for (file, stage) in others.iter().zip(&stages) {
-            let (load, verify) = (format!("load:{}", stage.name), format!("verify:{}", stage.name));
+            let (load, verify) = (Task::Load(stage.name.clone()), Task::Verify(stage.name.clone()));
             actions.push(Action { after: globals.clone(), ..self.postgres_load(file, stage) });
-            let compare = self.postgres_compare(&stage.name, &stage.loaded, &load);
+            let compare = self.postgres_compare(&stage.name, &stage.loaded);
             let last = if compare.is_some() { verify } else { load };
             actions.extend(compare);
-            places.push(self.postgres_place(stage, &last));
+            places.push(self.postgres_place(stage, last));
             places.extend(self.target.resumes.then(|| self.postgres_rows(file)).flatten());
         }
         // Load all databases before renaming any, so that an interrupted run can reuse what it has loaded.
@@ -158,9 +159,8 @@ impl Restore<'_> {
                     self.described(SETTINGS, name, file, spaces),
                 ]
             });
-            let id = format!("load:{name}");
             actions.push(Action { after: ids(&actions), ..load });
-            actions.extend(self.postgres_compare(name, name, &id));
+            actions.extend(self.postgres_compare(name, name));
         }
         // The check of existing roles comes last, because a plan may stop at the first failure.
         let before = ids(&actions);
@@ -214,11 +214,11 @@ impl Restore<'_> {
     fn loading(&self, name: &str, commands: impl Fn(Option<&str>) -> Vec<CommandLine>) -> Action {
         let (option, is_ours) = (Some("--no-tablespaces"), self.target.is_ours);
         let fallback = self.files("tablespaces").next().filter(|_| !is_ours).map(|_| Fallback {
-            without: format!("database:{}:tablespaces", self.attachment.name),
+            without: Task::Tablespaces.id(&self.attachment.name),
             commands: commands(option),
         });
-        let (id, title) = (format!("load:{name}"), format!("load the database {name}"));
-        Action { fallback, ..self.action(&id, title, &["begin"], commands(option.filter(|_| is_ours))) }
+        let (task, title) = (Task::Load(name.into()), format!("load the database {name}"));
+        Action { fallback, ..self.action(task, title, &[Task::Begin], commands(option.filter(|_| is_ours))) }
     }
 
     pub(super) fn with_password_file(&self, command: CommandLine) -> CommandLine {
@@ -243,20 +243,36 @@ impl Restore<'_> {
             commands.push(self.psql(COMMON).reads(format!(
                 "DO $lifeboat$ DECLARE found text; BEGIN SELECT string_agg(datname, ', ' ORDER BY datname) \
                 INTO found FROM pg_database WHERE datname IN ({names}); IF found IS NOT NULL THEN RAISE \
-                EXCEPTION 'these databases already exist: %', found; END IF; END $lifeboat$;\n"
+                EXCEPTION '{EXISTS} %', found; END IF; END $lifeboat$;\n"
             )));
         }
         if commands.is_empty() {
             commands.push(self.psql(COMMON).reads("SELECT 1;\n"));
         }
-        self.action("begin", "inspect the server".into(), &[], commands)
+        self.action(Task::Begin, "inspect the server".into(), &[], commands)
+    }
+
+    /// Prints 1 if the server has the database `name` or, for one that every server has, anything in it.
+    pub(super) fn postgres_has(&self, name: &str) -> CommandLine {
+        if !is_common(name) {
+            return self.psql(COMMON).reads(format!("SELECT count(*) FROM {};\n", one_of(&[name])));
+        }
+        // Lower object ids are the server's own.
+        let made = ["class", "proc", "type", "namespace"]
+            .map(|catalog| format!("EXISTS (SELECT FROM pg_catalog.pg_{catalog} WHERE oid >= 16384)"));
+        self.psql(name).reads(format!("SELECT ({})::int;\n", made.join(" OR ")))
     }
 
     /// Creates the roles and tablespaces that the server lacks.
     fn postgres_globals(&self) -> Vec<Action> {
         let run = |file: &AttachedFile| CommandLine { stdin: self.entry(&file.path), ..self.psql(COMMON) };
         let roles = self.files("globals").next().map(|file| {
-            self.action("roles", "create the roles that the server lacks".into(), &["begin"], vec![run(file)])
+            self.action(
+                Task::Roles,
+                "create the roles that the server lacks".into(),
+                &[Task::Begin],
+                vec![run(file)],
+            )
         });
         let spaces = self.files("tablespaces").next().filter(|_| !self.target.is_ours).map(|file| {
             let mut owners = self.with_psql(&[ROLES, OWNERS].concat(), &[]);
@@ -271,7 +287,7 @@ impl Restore<'_> {
             }
             let title = "create the tablespaces that the server lacks";
             let after = roles.iter().map(|roles| roles.id.clone()).collect();
-            Action { after, ..self.action("tablespaces", title.into(), &["begin"], commands) }
+            Action { after, ..self.action(Task::Tablespaces, title.into(), &[Task::Begin], commands) }
         });
         roles.into_iter().chain(spaces).collect()
     }
@@ -281,7 +297,7 @@ impl Restore<'_> {
         let file = self.files("globals").next().filter(|_| !self.target.is_ours)?;
         let command = CommandLine { stdin: self.entry(&file.path), ..self.with_psql(KEPT_ROLES, &[KEPT]) };
         let title = "give existing roles the rights and settings of the dump";
-        Some(self.action("roles-kept", title.into(), &["roles"], vec![command]))
+        Some(self.action(Task::RolesKept, title.into(), &[Task::Roles], vec![command]))
     }
 
     fn postgres_load(&self, file: &AttachedFile, stage: &Stages) -> Action {
@@ -303,7 +319,7 @@ impl Restore<'_> {
     }
 
     /// Compares the database `at` with the results that the dump records for `name`.
-    fn postgres_compare(&self, name: &str, at: &str, needs: &str) -> Option<Action> {
+    fn postgres_compare(&self, name: &str, at: &str) -> Option<Action> {
         let mut database = self.expectations(name)?.clone();
         if is_common(at) {
             // This database was loaded in place, so it may contain additional tables.
@@ -322,10 +338,10 @@ impl Restore<'_> {
             self.psql(at).reads(comparison)
         };
         let title = format!("compare the database {name} with its dump");
-        Some(self.action(&format!("verify:{name}"), title, &[needs], vec![command]))
+        Some(self.action(Task::Verify(name.into()), title, &[Task::Load(name.into())], vec![command]))
     }
 
-    fn postgres_place(&self, stage: &Stages, last: &str) -> Action {
+    fn postgres_place(&self, stage: &Stages, last: Task) -> Action {
         let names = [&stage.name, &stage.loaded, &stage.old].map(|name| literal(name)).join(", ");
         let all = format!("(VALUES ({names})) AS its(name, loaded, old)");
         let is_there = |column: &str| format!("EXISTS (SELECT FROM pg_database WHERE datname = {column})");
@@ -352,7 +368,7 @@ impl Restore<'_> {
             title
         };
         let commands = vec![self.with_psql(PLACE, &[&statements]), self.drop_others(&stage.prefix, "old")];
-        self.action(&format!("place:{}", stage.name), title, &[last], commands)
+        self.action(Task::Place(stage.name.clone()), title, &[last], commands)
     }
 
     /// Drops the databases whose names start with `prefix` followed by `rest`. Their subscriptions would
@@ -407,10 +423,10 @@ fn comparison(database: &Database, counts_in_order: bool) -> String {
             text = literal(text)
         ));
     }
-    script.push_str(
+    script.push_str(&format!(
         "IF EXISTS (SELECT unnest(unmet) EXCEPT ALL SELECT unnest(spare)) THEN \
-         RAISE EXCEPTION 'the data differ from the dump:%', differing; END IF;\n",
-    );
+         RAISE EXCEPTION '{DIFFERS}%', differing; END IF;\n",
+    ));
     script.push_str("END $lifeboat$;\n");
     script
 }
@@ -426,6 +442,7 @@ impl Restore<'_> {
         if there.is_empty() {
             return wrong(format!("{what} has no database"));
         }
-        Ok(self.files("dump").filter(|file| only.is_empty() || only.contains(&file.subject)).collect())
+        let wanted = self.files("dump").filter(|file| only.is_empty() || only.contains(&file.subject));
+        Ok(wanted.filter(|file| !self.target.without.contains(&file.subject)).collect())
     }
 }

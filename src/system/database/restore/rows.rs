@@ -8,6 +8,7 @@ use crate::system::action::{Action, CommandLine};
 use crate::system::database::postgres::conninfo;
 use crate::system::database::restore::{Restore, Stages};
 use crate::system::database::spec::Engine;
+use crate::system::database::task::Task;
 
 /// PostgreSQL before this version wrote floating-point numbers differently.
 const POSTGRES_EXACT: u32 = 12;
@@ -76,7 +77,7 @@ impl Restore<'_> {
         let mut command = self.target.script(script, &words);
         (command.user, command.env, command.stdin) = (account.user, account.env, self.entry(&file.path));
         let title = format!("compare the rows of {} with its dump", file.subject);
-        let place = format!("place:{}", file.subject);
-        self.action(&format!("verify-rows:{}", file.subject), title, &[&place], vec![command])
+        let place = Task::Place(file.subject.clone());
+        self.action(Task::VerifyRows(file.subject.clone()), title, &[place], vec![command])
     }
 }

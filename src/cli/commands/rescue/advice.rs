@@ -1,0 +1,233 @@
+//! Says what to do after a rescue: the commands that restore what is missing, by the problem of each finding.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io;
+use std::path::Path;
+
+use crate::base::monitor::Silent;
+use crate::browse::cat::cat;
+use crate::browse::path::SnapPath;
+use crate::browse::reading::{Reading, root_of};
+use crate::browse::walk::look_up;
+use crate::cli::commands::database::server::how_to_start;
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::cli::global::opening_options;
+use crate::drill::record::Drill;
+use crate::repo::choose::{SnapshotList, series};
+use crate::repo::read::IndexedRepository;
+use crate::repo::snapshot::Snapshot;
+use crate::repo::tree::EntryKind;
+use crate::rescue::record::{Finding, Problem, Rehearsal, Subject, Verdict};
+use crate::rescue::used::file_of;
+use crate::restore::options::literal_pattern;
+use crate::sys::error::show_path;
+use crate::sys::exact_path::{ExactPath, bytes_of};
+use crate::system::database::caveats;
+use crate::text::escape::{self, shell};
+
+/// Maximum number of snapshots searched for data missing from the newest.
+const SEARCHED_MAX: usize = 50;
+/// Maximum number of files named in a suggested command.
+const PATTERNS_MAX: usize = 5;
+/// Files above this size are not test-read before a snapshot is suggested for them.
+const READ_MAX_BYTES: u64 = 64 << 20;
+/// The suggested directory for the paths that an installed system keeps.
+const ASIDE: &str = "/var/tmp/not-restored";
+
+/// Adds dump caveats and commands for starting missing servers to the record of `job`.
+pub fn annotate(job: &mut Rehearsal, snapshot_list: &SnapshotList) {
+    let own: Vec<&Snapshot> = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).collect();
+    for dump in own.into_iter().flat_map(|one| &one.attachments) {
+        job.not_compared.extend(caveats::of(dump).cloned());
+        for finding in job.findings.iter_mut().filter(|finding| finding.is_about(&dump.name)) {
+            if let Some(how) = how_to_start(
+                dump.engine.as_deref().unwrap_or_default(),
+                &finding.why,
+                finding.problem == Problem::NotInstalled,
+            ) {
+                finding.why = format!("{}; {how}", finding.why.trim_end());
+            }
+        }
+    }
+}
+
+/// Prints commands for everything that could not be restored or compared completely.
+pub fn next(
+    drill: &Drill,
+    snapshot_list: &SnapshotList,
+    context: &Context,
+    indexed: &IndexedRepository,
+) -> Result<(), Failure> {
+    let interrupt = context.interrupt()?;
+    let reading = Reading { repository: indexed, monitor: &Silent, interrupt, threads: 1 };
+    let mut files: BTreeMap<(String, &str), BTreeSet<String>> = BTreeMap::new();
+    let (mut servers, mut databases) = (BTreeSet::new(), BTreeSet::new());
+    for job in &drill.rehearsals {
+        for finding in job.findings.iter().filter(|finding| finding.verdict >= Verdict::Partial) {
+            let holder_of = |path: &Path| holder(snapshot_list, job, |one| has(&reading, one, path));
+            match (&finding.subject, &finding.problem) {
+                // A database exists at the destination, so nothing is missing.
+                (Subject::Other, _) | (_, Problem::Tablespaces | Problem::Taken(_)) => {}
+                (Subject::Dump(name), problem) => {
+                    databases.extend(loading(job, name, problem, snapshot_list))
+                }
+                (Subject::Path(path), Problem::ServerFiles) => {
+                    let (what, place) = (shell_path(path), shell_path(&file_of(&job.target, path)));
+                    let command =
+                        |id| format!("lifeboat restore {id}:{what} --target {place} --delete --verify");
+                    servers.extend(holder_of(path).map(command));
+                }
+                (Subject::Path(path), _) if path.is_relative() => {}
+                (Subject::Path(path), _) => {
+                    // An earlier snapshot that this rescue has used for a missing disk has nothing to add.
+                    let is_used = |id: &String| {
+                        holder(snapshot_list, job, |one| one.missing_paths().contains(path)).is_some()
+                            && job.snapshots.iter().skip(1).any(|used| used.id.short() == *id)
+                    };
+                    if let Some(id) = holder_of(path).filter(|id| !is_used(id)) {
+                        files.entry((id, &job.target)).or_default().insert(include(path));
+                    }
+                }
+            }
+        }
+    }
+    let (mut commands, mut repeats) = (Vec::new(), Vec::new());
+    for ((id, target), patterns) in files {
+        let (count, patterns) = (patterns.len(), String::from_iter(patterns));
+        if count <= PATTERNS_MAX {
+            commands.push(format!("lifeboat restore {id} --target {} --verify{patterns}", shell(target)));
+        } else {
+            repeats.push(format!(
+                "run the same command again: it restores the {count} files that {target} lacks"
+            ));
+        }
+    }
+    commands.extend(servers.into_iter().chain(databases));
+    advise((commands, repeats), drill, snapshot_list, &reading, context);
+    Ok(())
+}
+
+/// The command that loads what `job` lacks of the dump `name`.
+fn loading(job: &Rehearsal, name: &str, problem: &Problem, snapshot_list: &SnapshotList) -> Option<String> {
+    if let Problem::Absent { snapshot, databases } | Problem::Occupied { snapshot, absent: databases } =
+        problem
+        && !databases.is_empty()
+    {
+        let only: String = databases.iter().map(|database| format!(" --only {}", shell(database))).collect();
+        return Some(format!("lifeboat database restore {} {}{only}", snapshot.short(), shell(name)));
+    }
+    let id = holder(snapshot_list, job, |one| has_dump(one, name))?;
+    let own = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).flat_map(|one| &one.attachments);
+    let engine = own.filter(|dump| dump.name == name).find_map(|dump| dump.engine.as_deref());
+    let to = match (engine, problem) {
+        (Some("postgres-base"), _) => " --to DIR",
+        (Some("command"), _) => " --replace",
+        // Replacing what is there might destroy what was just restored.
+        (_, Problem::Occupied { .. } | Problem::Unconfirmed | Problem::Clash) => " --to ANOTHER-SERVER",
+        _ => "",
+    };
+    Some(format!("lifeboat database restore {id} {}{to}", shell(name)))
+}
+
+/// The option of `restore` that selects exactly `path`.
+fn include(path: &Path) -> String {
+    format!(" --include {}", shell(&literal_pattern(path)))
+}
+
+/// `path` as one word for a shell, whatever its bytes.
+fn shell_path(path: &Path) -> String {
+    match path.to_str().filter(|text| escape::text(text) == *text) {
+        Some(text) => shell(text),
+        None => format!("$'{}'", show_path(bytes_of(path)).replace('\'', "\\'")),
+    }
+}
+
+/// Prints the commands and `remarks` for `missing` data, and the commands that replace existing databases.
+fn advise(
+    (missing, remarks): (Vec<String>, Vec<String>),
+    drill: &Drill,
+    snapshot_list: &SnapshotList,
+    reading: &Reading<'_>,
+    context: &Context,
+) {
+    let options = opening_options(None, &context.global);
+    let tell = |what: &str, commands: Vec<String>, remarks: Vec<String>| {
+        let lines: Vec<String> = commands.into_iter().map(|line| line + &options).chain(remarks).collect();
+        if !lines.is_empty() {
+            context.output.note(&format!("{what}:\n  {}", lines.join("\n  ")));
+        }
+    };
+    tell("to restore what is missing", missing, remarks);
+    let commands = drill.rehearsals.iter().flat_map(|job| replacing(job, snapshot_list, reading)).collect();
+    tell("to replace a database by its backup, and LOSE what it has now", commands, Vec::new());
+    let commands = drill.rehearsals.iter().filter_map(restore_elsewhere_command).collect();
+    tell(
+        "to get the paths that the system has kept, and copy your own files from them",
+        commands,
+        Vec::new(),
+    );
+    let has_restored = |job: &Rehearsal| job.compared.files + job.compared.databases > 0;
+    if drill.rehearsals.iter().any(|job| job.target == "/" && has_restored(job)) {
+        context.output.note("restart this machine, so that all services run with what was restored");
+    }
+}
+
+/// The command that restores what the target's system has kept into another directory.
+fn restore_elsewhere_command(job: &Rehearsal) -> Option<String> {
+    let id = job.snapshots.first().filter(|_| !job.not_restored.is_empty())?.id.short();
+    let option = |path: &ExactPath| include(path);
+    let paths: String = job.not_restored.iter().map(option).collect();
+    Some(format!(
+        "lifeboat restore {id} --target {}{paths}",
+        shell_path(&file_of(&job.target, Path::new(ASIDE)))
+    ))
+}
+
+/// Commands that replace the existing databases that blocked `job`.
+fn replacing(job: &Rehearsal, snapshot_list: &SnapshotList, reading: &Reading<'_>) -> Vec<String> {
+    let replace = |name: &str, to: String| {
+        let id = holder(snapshot_list, job, |one| has_dump(one, name))?;
+        Some(format!("lifeboat database restore {id} {}{to} --replace", shell(name)))
+    };
+    let command = |finding: &Finding| match (&finding.subject, &finding.problem) {
+        (Subject::Dump(name), Problem::Occupied { .. }) => replace(name, String::new()),
+        (Subject::Dump(name), Problem::Taken(file)) => replace(name, format!(" --to {}", shell_path(file))),
+        (Subject::Path(path), Problem::Taken(_)) => {
+            let id = holder(snapshot_list, job, |one| has(reading, one, path))?;
+            Some(format!("lifeboat restore {id} --target {} --verify{}", shell(&job.target), include(path)))
+        }
+        _ => None,
+    };
+    job.findings.iter().filter_map(command).collect()
+}
+
+fn has_dump(snapshot: &Snapshot, name: &str) -> bool {
+    snapshot.attachments.iter().any(|dump| dump.name == name && dump.fault.is_none())
+}
+
+/// The newest snapshot of `job` for which `has` is true.
+fn holder(snapshot_list: &SnapshotList, job: &Rehearsal, has: impl Fn(&Snapshot) -> bool) -> Option<String> {
+    let newest =
+        snapshot_list.snapshots.iter().find(|one| Some(one.id) == job.snapshots.first().map(|own| own.id))?;
+    let own = snapshot_list.snapshots.iter().rev().filter(|other| series(other) == series(newest));
+    own.take(SEARCHED_MAX).find(|one| has(one)).map(|one| one.id.short())
+}
+
+/// Whether the snapshot has an intact copy of `path`.
+fn has(reading: &Reading<'_>, snapshot: &Snapshot, path: &Path) -> bool {
+    let Ok((root, path)) = root_of(snapshot).and_then(|root| Ok((root, SnapPath::parse(bytes_of(path))?)))
+    else {
+        return false;
+    };
+    let Ok(entry) = look_up(reading, &root, &path) else { return false };
+    // Test-read the entry, to avoid suggesting a command that would hit the same damage.
+    entry.is_none_or(|entry| match entry.kind {
+        _ if entry.fault.is_some() => false,
+        EntryKind::Dir => reading.tree(b"", &entry.chunks).is_ok(),
+        EntryKind::File if entry.size <= READ_MAX_BYTES => {
+            cat(reading, snapshot, &path, &mut io::sink()).is_ok()
+        }
+        _ => true,
+    })
+}

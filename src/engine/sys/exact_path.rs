@@ -1,0 +1,102 @@
+//! Paths in formats that hold only text, such as JSON and TOML, without losing a byte.
+//!
+//! A path that is valid UTF-8 is written as it is. Any other is written as `escaped:` and the form of
+//! [`show_path`]. That is no absolute path, so a program that does not know the form refuses it.
+
+use std::ffi::OsString;
+use std::fmt;
+use std::ops::Deref;
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::path::{Path, PathBuf};
+
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::sys::error::show_path;
+
+const ESCAPED: &str = "escaped:";
+
+/// A path that is stored as text, and read back with the same bytes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ExactPath(pub PathBuf);
+
+impl ExactPath {
+    /// The path that [`ExactPath::written`] wrote as `text`.
+    pub fn read(text: &str) -> Self {
+        Self(unescape(text).unwrap_or_else(|| text.into()))
+    }
+
+    pub fn written(&self) -> String {
+        let plain = self.0.to_str().filter(|text| !text.starts_with(ESCAPED));
+        plain.map_or_else(|| escape(&self.0), str::to_owned)
+    }
+}
+
+pub fn bytes_of(path: &Path) -> &[u8] {
+    path.as_os_str().as_bytes()
+}
+
+pub fn path_of(bytes: impl Into<Vec<u8>>) -> PathBuf {
+    OsString::from_vec(bytes.into()).into()
+}
+
+/// `path` in the `escaped:` form, which can be printed and typed.
+pub fn escape(path: &Path) -> String {
+    format!("{ESCAPED}{}", show_path(bytes_of(path)))
+}
+
+/// The path in `text`, if that has the `escaped:` form.
+pub fn unescape(text: &str) -> Option<PathBuf> {
+    text.strip_prefix(ESCAPED).map(from_shown)
+}
+
+/// The inverse of [`show_path`]. A backslash that begins no escape stands for itself.
+pub fn from_shown(shown: &str) -> PathBuf {
+    let digit = |byte: &u8| char::from(*byte).to_digit(16);
+    let (mut path, mut rest) = (Vec::with_capacity(shown.len()), shown.as_bytes());
+    loop {
+        let (byte, len) = match rest {
+            [] => return path_of(path),
+            [b'\\', b'\\', ..] => (b'\\', 2),
+            [b'\\', b'n', ..] => (b'\n', 2),
+            [b'\\', b'r', ..] => (b'\r', 2),
+            [b'\\', b't', ..] => (b'\t', 2),
+            [b'\\', b'x', high, low, ..] => match digit(high).zip(digit(low)) {
+                Some((high, low)) => ((high * 16 + low) as u8, 4),
+                None => (b'\\', 1),
+            },
+            [byte, ..] => (*byte, 1),
+        };
+        path.push(byte);
+        rest = &rest[len..];
+    }
+}
+
+impl Deref for ExactPath {
+    type Target = Path;
+
+    fn deref(&self) -> &Path {
+        &self.0
+    }
+}
+
+/// For messages, which are escaped for the terminal when they are printed.
+impl fmt::Display for ExactPath {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.0.to_str() {
+            Some(text) => f.write_str(text),
+            None => f.write_str(&show_path(bytes_of(&self.0))),
+        }
+    }
+}
+
+impl Serialize for ExactPath {
+    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
+        serializer.serialize_str(&self.written())
+    }
+}
+
+impl<'de> Deserialize<'de> for ExactPath {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        String::deserialize(deserializer).map(|text| Self::read(&text))
+    }
+}

@@ -1,0 +1,113 @@
+//! Runs the plan of one host in stages, so that each job is compared before the next is restored.
+
+use std::collections::BTreeSet;
+
+use crate::plan::apply::Options;
+use crate::plan::apply::record::{RunRecord, StepState};
+use crate::plan::artefact::{Plan, Step, Work};
+use crate::rescue::again;
+use crate::rescue::context::Context;
+use crate::rescue::error::RescueError;
+use crate::rescue::host::Host;
+use crate::rescue::judge::{applied, examine, judge};
+use crate::rescue::record::{Rehearsal, Verdict};
+use crate::rescue::state::{Loading, Loads, loading_of};
+use crate::system::database::task::Task;
+
+/// Runs the plan of `host`, and compares each job right after it was restored. `begins` receives the dumps
+/// that are about to be loaded, whose databases do not exist yet. Returns what was loaded, or `None` if a
+/// step waits for a person, so that the rescue is not over.
+pub fn execute(
+    context: &Context<'_>,
+    host: &mut Host,
+    confirmed: &[String],
+    begins: &mut dyn FnMut(BTreeSet<Loading>) -> Result<(), RescueError>,
+) -> Result<Option<Loads>, RescueError> {
+    let Some(plan) = &host.plan else { return Ok(Some(Loads::default())) };
+    let mut options = Options { confirmed: confirmed.to_vec(), ..Options::default() };
+    let (steps, mut record) = (&plan.content.steps, None);
+    let is_load = |step: &Step| step.dump().is_some();
+    for step in steps {
+        if !is_load(step) {
+            options.only.push(step.id.clone());
+        }
+        let Work::Files(files) = &step.work else { continue };
+        let restored = apply_despite_failures(context, plan, &mut options, &mut host.jobs)?;
+        let known = restored.steps.iter().find(|known| known.id == step.id);
+        if let Some(job) = job_of(&mut host.jobs, step) {
+            examine(context, plan, (step, files), known, job)?;
+        }
+        if !known.is_some_and(|known| known.is_done()) {
+            // The comparison lists whatever is missing; everything else is still restored.
+            options.assume_done.push(step.id.clone());
+        }
+        record = (options.only.len() == steps.len()).then_some(restored);
+    }
+    if steps.iter().any(is_load) {
+        let looks = steps.iter().filter(|step| step.does(&Task::Begin));
+        options.only.extend(looks.map(|step| step.id.clone()));
+        let looked = if options.only.is_empty() {
+            None
+        } else {
+            Some(apply_despite_failures(context, plan, &mut options, &mut host.jobs)?)
+        };
+        begins(free(plan, looked.as_ref()))?;
+    }
+    options.only.clear();
+    let record = match record {
+        Some(record) => record,
+        None => apply_despite_failures(context, plan, &mut options, &mut host.jobs)?,
+    };
+    if record.steps.iter().any(|step| step.state == StepState::Waiting) {
+        return Ok(None);
+    }
+    host.jobs.iter_mut().for_each(|job| judge(plan, &record, job));
+    again::take_up(context, (plan, &record), &host.restored, &mut host.jobs).map(Some)
+}
+
+/// Applies the plan, and continues after failed steps. Failures to set up the machine, such as an unavailable
+/// package, become findings; files and databases are judged elsewhere.
+fn apply_despite_failures(
+    context: &Context<'_>,
+    plan: &Plan,
+    options: &mut Options,
+    jobs: &mut [Rehearsal],
+) -> Result<RunRecord, RescueError> {
+    loop {
+        let record = applied(context, plan, options)?;
+        let mut goes_on = false;
+        for (step, known) in plan.content.steps.iter().zip(&record.steps) {
+            let is_other = matches!(step.work, Work::Files(_)) || step.dump().is_some();
+            if is_other || known.state != StepState::Failed {
+                continue;
+            }
+            // Installers are verbose, and print the cause of a failure on the last line.
+            let why = known.why.as_deref().unwrap_or_default();
+            let why = why.lines().rfind(|line| !line.trim().is_empty()).unwrap_or_default();
+            job_of(jobs, step)
+                .into_iter()
+                .for_each(|job| job.find(Verdict::Partial, &step.id, &step.title, why));
+            options.assume_done.push(step.id.clone());
+            goes_on = true;
+        }
+        if !goes_on {
+            return Ok(record);
+        }
+    }
+}
+
+/// The dumps that are safe to load, because their databases do not exist yet or were created by this rescue.
+/// A dump qualifies if the inspection of its server succeeded in `looked`.
+fn free(plan: &Plan, looked: Option<&RunRecord>) -> BTreeSet<Loading> {
+    let has_failed = |step: &Step| {
+        let known = looked.and_then(|record| record.steps.iter().find(|known| known.id == step.id));
+        step.does(&Task::Begin) && !known.is_some_and(|known| known.is_done())
+    };
+    let steps = || plan.content.steps.iter();
+    let taken: BTreeSet<Loading> = steps().filter(|step| has_failed(step)).filter_map(loading_of).collect();
+    steps().filter_map(loading_of).filter(|dump| !taken.contains(dump)).collect()
+}
+
+fn job_of<'a>(jobs: &'a mut [Rehearsal], step: &Step) -> Option<&'a mut Rehearsal> {
+    jobs.iter_mut().find(|job| job.uses(step.snapshot))
+}

@@ -1,0 +1,160 @@
+//! What an action does with a dump, and why it failed, as types.
+//!
+//! A built plan stores only an action's id, and its hash covers the scripts that the action runs. So this is
+//! the one place that writes and reads those ids, and that knows what the scripts report on standard error.
+
+/// What the script that inspects a server reports if it finds databases of the dump there.
+pub const EXISTS: &str = "these databases already exist:";
+/// What the script that looks for a database file reports if it finds one.
+pub const FILE_EXISTS: &str = "is there already";
+/// What the scripts that compare a database report if it differs.
+pub const DIFFERS: &str = "the data differ from the dump:";
+
+/// One part of restoring a dump. The names are those of databases in the dump.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Task {
+    /// Starts a temporary server.
+    Server,
+    /// Checks that the server answers, and has none of the databases.
+    Begin,
+    Roles,
+    Tablespaces,
+    /// Compares the roles that the server already had.
+    RolesKept,
+    Users,
+    Rights,
+    /// Loads a dump that is restored in one piece, such as a file.
+    Whole,
+    /// Asks whether the server has a database.
+    Find(String),
+    Load(String),
+    Verify(String),
+    /// Gives a loaded database its final name.
+    Place(String),
+    VerifyRows(String),
+    /// Creates views, routines, triggers and events.
+    Programs(String),
+}
+
+/// A reason for a failed task that callers act on.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Cause {
+    /// The destination has databases of the dump, and nothing was changed.
+    Exists,
+    /// The comparison ran, and found other data than the dump records.
+    Differs,
+    /// The comparison asked for a table that does not exist.
+    TableAbsent,
+    /// The database's programs, or the account that runs them, are not on this machine.
+    NotInstalled,
+}
+
+impl Task {
+    pub fn word(&self) -> &'static str {
+        match self {
+            Task::Server => "server",
+            Task::Begin => "begin",
+            Task::Roles => "roles",
+            Task::Tablespaces => "tablespaces",
+            Task::RolesKept => "roles-kept",
+            Task::Users => "users",
+            Task::Rights => "rights",
+            Task::Find(_) => "find",
+            Task::Whole | Task::Load(_) => "load",
+            Task::Verify(_) => "verify",
+            Task::Place(_) => "place",
+            Task::VerifyRows(_) => "verify-rows",
+            Task::Programs(_) => "programs",
+        }
+    }
+
+    /// The database that the task is about; `None` if it is about the whole dump.
+    pub fn database(&self) -> Option<&str> {
+        match self {
+            Task::Find(name)
+            | Task::Load(name)
+            | Task::Verify(name)
+            | Task::Place(name)
+            | Task::VerifyRows(name)
+            | Task::Programs(name) => Some(name),
+            _ => None,
+        }
+    }
+
+    pub fn compares(&self) -> bool {
+        matches!(self, Task::Verify(_) | Task::VerifyRows(_))
+    }
+
+    /// The id of the action that does this with `dump`: `database:main:load:shop`.
+    pub fn id(&self, dump: &str) -> String {
+        let database = self.database().map(|name| format!(":{name}")).unwrap_or_default();
+        format!("database:{dump}:{}{database}", self.word())
+    }
+
+    /// Why this task failed, if `said`, the error output of its programs, gives a known reason.
+    pub fn cause(&self, said: &str) -> Option<Cause> {
+        // These are the words of PostgreSQL, and of MySQL and MariaDB.
+        let lacks_table = said.contains("relation ") && said.contains(" does not exist")
+            || said.contains("' doesn't exist");
+        match self {
+            Task::Begin if said.contains(EXISTS) => Some(Cause::Exists),
+            Task::Whole if said.contains(FILE_EXISTS) => Some(Cause::Exists),
+            _ if !self.compares() => None,
+            _ if lacks_table => Some(Cause::TableAbsent),
+            _ => said.contains(DIFFERS).then_some(Cause::Differs),
+        }
+    }
+
+    /// Every task, with `name` for those that are about one database.
+    fn all(name: &str) -> impl Iterator<Item = Task> {
+        use Task::{Begin, Rights, Roles, RolesKept, Server, Tablespaces, Users, Whole};
+        let named = [Task::Find, Task::Load, Task::Verify, Task::Place, Task::VerifyRows, Task::Programs];
+        let named = named.map(|task| task(name.to_owned()));
+        [Server, Begin, Roles, Tablespaces, RolesKept, Users, Rights, Whole].into_iter().chain(named)
+    }
+}
+
+/// A task with the name of its dump.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct DumpTask {
+    pub name: String,
+    pub task: Task,
+}
+
+impl DumpTask {
+    /// Decodes the id of an action in a stored plan; `None` if the action has nothing to do with a dump.
+    pub fn of_stored(id: &str) -> Option<Self> {
+        let rest = id.strip_prefix("database:")?;
+        // The names of dumps and of databases may contain colons.
+        rest.match_indices(':').find_map(|(at, _)| {
+            let name = &rest[..at];
+            let database = rest[at + 1..].split_once(':').map_or("", |(_, database)| database);
+            let task = Task::all(database).find(|task| task.id(name) == id)?;
+            Some(Self { name: name.to_owned(), task })
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_task_is_read_back_from_its_id() {
+        for name in ["main", "a:b", "load"] {
+            for task in ["shop", "x:verify:y", "begin"].into_iter().flat_map(Task::all) {
+                let id = task.id(name);
+                assert_eq!(DumpTask::of_stored(&id), Some(DumpTask { name: name.into(), task }), "{id}");
+            }
+        }
+        assert_eq!(Task::VerifyRows("shop".into()).id("main"), "database:main:verify-rows:shop");
+        assert_eq!(DumpTask::of_stored("mkfs:/boot"), None);
+    }
+
+    #[test]
+    fn only_the_task_that_looks_for_a_cause_can_report_it() {
+        assert_eq!(Task::Begin.cause(EXISTS), Some(Cause::Exists));
+        assert_eq!(Task::Verify("a".into()).cause(DIFFERS), Some(Cause::Differs));
+        assert_eq!(Task::Load("a".into()).cause(&format!("{EXISTS} {DIFFERS}")), None);
+    }
+}
