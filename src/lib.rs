@@ -10,6 +10,7 @@ pub mod runbook;
 pub mod schedule;
 pub mod schema;
 pub mod system;
+pub mod web;
 
 pub use lifeboat_engine::{
     backup, base, browse, chunker, compress, crypto, filter, index, maintain, pack, remake, repo, restore,

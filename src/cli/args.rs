@@ -5,12 +5,15 @@
 //! configuration before a command runs. Clap deliberately does not read the environment, because precedence
 //! depends on whether a value came from a flag, a variable or the file.
 
+use std::collections::BTreeSet;
 use std::ffi::OsString;
 
 use clap::{Args as _, CommandFactory as _, FromArgMatches as _, Parser, Subcommand};
 
 use crate::cli::global::{GLOBAL_HEADING, GlobalArgs};
+use crate::cli::typed::{doubts_of_options, with_home};
 use crate::cli::{commands, other_tools};
+use crate::sys::home::Home;
 
 const ABOUT: &str = "Encrypted, deduplicated backups, and restores that can be relied on";
 
@@ -47,6 +50,16 @@ pub struct Cli {
     pub global: GlobalArgs,
     #[command(subcommand)]
     pub command: Command,
+    /// Warnings about values that are valid, but hardly meant.
+    #[arg(skip)]
+    pub doubts: BTreeSet<String>,
+}
+
+impl Cli {
+    fn of(mut matches: clap::ArgMatches) -> Result<Self, clap::Error> {
+        let doubts = doubts_of_options(&matches);
+        Ok(Self { doubts, ..Self::from_arg_matches_mut(&mut matches)? })
+    }
 }
 
 /// Help footer that points to the list of global options.
@@ -90,24 +103,23 @@ fn brief(command: clap::Command) -> clap::Command {
 
 /// Parses with only the subcommand that the arguments appear to name. Building every subcommand and its help
 /// takes several times as long as the rest of start-up.
-fn parse_named(typed: &[OsString]) -> Result<Cli, clap::Error> {
+fn parse_named(typed: &[OsString], home: &Home) -> Result<Cli, clap::Error> {
     let named = typed.iter().skip(1).find_map(|word| Command::definition(word.to_str()?));
     let root =
         clap::Command::new("lifeboat").version(env!("CARGO_PKG_VERSION")).disable_help_subcommand(true);
-    let mut matches = GlobalArgs::augment_args(root).subcommands(named).try_get_matches_from(typed)?;
-    Cli::from_arg_matches_mut(&mut matches)
+    Cli::of(with_home(GlobalArgs::augment_args(root).subcommands(named), home).try_get_matches_from(typed)?)
 }
 
-pub fn parse(typed: Vec<OsString>) -> Result<Cli, clap::Error> {
-    match parse_named(&typed) {
+pub fn parse(typed: Vec<OsString>, home: &Home) -> Result<Cli, clap::Error> {
+    match parse_named(&typed, home) {
         // Help and errors need the whole parser, and so does a value that only looked like a command.
         Err(error) if error.kind() != clap::error::ErrorKind::DisplayVersion => {}
         parsed => return parsed,
     }
-    let mut parser = parser();
+    let mut parser = with_home(parser(), home);
     let parsed = parser.try_get_matches_from_mut(&typed);
-    let mut matches = parsed.map_err(|error| other_tools::explain(error, &typed, &parser))?;
-    Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut parser))
+    let matches = parsed.map_err(|error| other_tools::explain(error, &typed, &parser))?;
+    Cli::of(matches).map_err(|error| error.format(&mut parser))
 }
 
 /// Defines the enum of all commands, their headings in the help, and a way to build the parser of just one.
@@ -281,9 +293,13 @@ mod tests {
     #[test]
     fn global_flags_are_understood_on_either_side_of_the_command() {
         for words in [["lifeboat", "--json", "version"], ["lifeboat", "version", "--json"]] {
-            assert!(super::parse_named(&words.map(Into::into)).unwrap().global.json);
+            assert!(super::parse_named(&words.map(Into::into), &Default::default()).unwrap().global.json);
         }
-        let cli = super::parse(["lifeboat", "--repo", "prune", "version"].map(Into::into).into()).unwrap();
+        let cli = super::parse(
+            ["lifeboat", "--repo", "prune", "version"].map(Into::into).into(),
+            &Default::default(),
+        )
+        .unwrap();
         assert!(matches!(cli.command, super::Command::Version(_)), "{cli:?}");
     }
 }

@@ -5,7 +5,7 @@
 
 use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeSet;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -108,6 +108,17 @@ impl Context {
         Ok(self.settings.get_or_init(|| settings))
     }
 
+    /// Warns of values in the configuration that are hardly meant; for commands that act on them for good.
+    pub fn question_settings(&self) {
+        let Some(path) = settings::locate(self.global.config.as_deref(), &self.environment) else { return };
+        // Settings come first: a pipe can be read only once. The command itself reports what is wrong.
+        let Ok(loaded) = self.settings() else { return };
+        let source = path.is_file().then(|| settings::read(&path).ok()).flatten().unwrap_or_default();
+        for doubt in settings::doubts::of_values(&source, loaded) {
+            self.output.warning(&doubt.in_a_line(&path));
+        }
+    }
+
     /// Uses `settings` in place of a configuration that could not be read.
     pub fn fall_back_on(&self, settings: Settings) {
         self.settings.get_or_init(|| settings);
@@ -192,13 +203,13 @@ impl Context {
                 variable.transpose().map_err(|_| Failure::usage("LIFEBOAT_REPO is not UTF-8 text"))?
             }
         };
-        Ok(named.map(|url| self.expand_home(url)))
+        Ok(named.map(|url| self.address(&url)))
     }
 
     /// A second repository. Uses `keys` if given, else its configured keys, else the first repository's.
     pub fn other_repository(&self, url: &str, keys: &OtherKeys) -> Result<RepositoryChoice, Failure> {
         let settings = self.settings()?;
-        let url = self.expand_home(url.to_owned());
+        let url = self.address(url);
         let mut choice = match settings.repository.get_key_value(&url) {
             Some((name, repository)) => {
                 let mut choice = self.choice(name, repository);
@@ -217,13 +228,9 @@ impl Context {
         Ok(choice)
     }
 
-    /// Expands a leading `~/`, which shells leave alone in `--repo=~/DIR`.
-    pub fn expand_home(&self, url: String) -> String {
-        let home = self.environment.get("HOME").and_then(|home| home.to_str());
-        match (url.strip_prefix("~/"), home) {
-            (Some(below), Some(home)) => format!("{home}/{below}"),
-            _ => url,
-        }
+    /// The address of a repository as it was typed, with the home directory written out.
+    pub fn address(&self, url: &str) -> String {
+        self.environment.home().address(url, Path::new(""))
     }
 
     fn choice(&self, name: &str, repository: &RepositorySettings) -> RepositoryChoice {

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 
+use crate::sys::home::Home;
 use crate::sys::process;
 
 /// Every variable that is read, with its purpose. Precedence: flag, then variable, then configuration.
@@ -44,8 +45,8 @@ pub const VARIABLES: &[(&str, &str)] = &[
     ),
     (
         "HOME",
-        "The home directory that `~` stands for. Without it root uses /etc/lifeboat, /var/cache/lifeboat and \
-         /var/lib/lifeboat.",
+        "The home directory that `~` and `$HOME` stand for. Without it root uses /etc/lifeboat, \
+         /var/cache/lifeboat and /var/lib/lifeboat.",
     ),
     ("NO_COLOR", "If set, no colours are used unless --color=always says so."),
     ("TERM", "If it is `dumb`, neither colours nor progress are shown."),
@@ -109,9 +110,13 @@ impl Environment {
         self.variables.get(OsStr::new(name)).map(OsString::as_os_str)
     }
 
-    /// Like `get`, as a path.
+    /// Like `get`, as a path that may begin with `~` or `$HOME`.
     pub fn path(&self, name: &str) -> Option<PathBuf> {
-        self.get(name).map(PathBuf::from)
+        self.get(name).map(|path| self.home().typed(path.as_ref()))
+    }
+
+    pub fn home(&self) -> Home {
+        Home::new(self.get("HOME"))
     }
 
     /// The default directory for `base`. systemd's takes precedence, because a service may have no home.
@@ -120,7 +125,7 @@ impl Environment {
         // A unit may have several directories, separated by colons.
         let of_unit =
             self.get(unit).and_then(|paths| std::env::split_paths(paths).find(|path| path.is_absolute()));
-        let xdg = || self.path(xdg).filter(|path| path.is_absolute());
+        let xdg = || self.get(xdg).map(PathBuf::from).filter(|path| path.is_absolute());
         let below_home = || Some(self.path("HOME")?.join(below_home));
         of_unit
             .or_else(|| Some(xdg().or_else(below_home)?.join("lifeboat")))

@@ -39,6 +39,7 @@ pub const GUIDES: &[Guide] = guides![
     "notifications",
     "monitoring",
     "scheduling",
+    "input",
     "json",
 ];
 

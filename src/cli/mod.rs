@@ -41,6 +41,7 @@ pub mod secrets;
 pub mod settings;
 pub mod system_report;
 pub mod system_state;
+mod typed;
 pub mod values;
 mod versions;
 pub mod warm_up;
@@ -75,11 +76,14 @@ fn run(typed: Vec<OsString>, environment: Environment) -> u8 {
     // If this fails, signals still end the process, just with the default status.
     let _ = signal::end_with(ErrorKind::Interrupted.exit_status());
     let wants_json = typed.iter().take_while(|word| *word != "--").any(|word| word == "--json");
-    let cli = match args::parse(typed) {
+    let cli = match args::parse(typed, &environment.home()) {
         Ok(cli) => cli,
         Err(error) => return refuse(&error, wants_json),
     };
     let context = Context::new(cli.global, environment);
+    for doubt in cli.doubts.into_iter().chain(typed::doubts_of_variables(&context.environment)) {
+        context.output.warning(&doubt);
+    }
     let deadline =
         grace(&cli.command).map(|(grace, status)| Deadline::start(context.interrupt_flag(), grace, status));
     let result = dispatch(&cli.command, &context);

@@ -9,6 +9,7 @@ use zeroize::Zeroizing;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
+use crate::base::saved;
 use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
 use crate::cli::context::{Context, RepositoryChoice};
@@ -151,9 +152,10 @@ impl Credentials {
     fn add_file(&mut self, contents: &[u8], name: &str) -> Result<(), Failure> {
         let unlocked = unlock_file(contents, name, &prompts())?;
         let contents = unlocked.as_ref().map_or(contents, |unlocked| unlocked.as_slice());
-        match std::str::from_utf8(contents) {
-            Ok(text) if is_export(text) => {
-                let exported = Exported::parse(&SecretText::new(text.to_owned()));
+        let flush = |text: String| SecretText::new(saved::flush_left(&Zeroizing::new(text)));
+        match saved::text(contents).map(flush) {
+            Ok(text) if is_export(text.expose()) => {
+                let exported = Exported::parse(&text);
                 let refused = |error: SlotError| Failure::from(&error).context(name);
                 self.exports.push(exported.map_err(refused)?);
             }

@@ -4,13 +4,14 @@
 //! first line is used, without its line ending or the byte order mark that Windows editors add. An empty
 //! passphrase is an error.
 
-use std::io::Read;
+use std::io::{Read, Write as _};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
 use zeroize::Zeroizing;
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::saved;
 use crate::base::secret::SecretText;
 use crate::cli::environment::{Environment, named};
 use crate::cli::exit::Failure;
@@ -166,40 +167,27 @@ pub fn first_line(mut from: impl Read, what: &str) -> Result<SecretText, Failure
         ASKED_TO_END => Failure::new(ErrorKind::Interrupted, "interrupted"),
         _ => fail(&format!("cannot be read: {error}")),
     })?;
-    let passphrase = decode_line(&bytes).ok_or_else(|| fail("it is not UTF-8 text"))?;
+    let passphrase = saved::secret(&bytes).map_err(|why| fail(&why.to_string()))?;
     match passphrase.expose().len() {
         0 => return Err(fail("the first line is empty")),
         length if length > MAX_BYTES => return Err(fail("the first line is too long for a secret")),
         _ => {}
+    }
+    if let Some(oddity) = oddity(&passphrase) {
+        // There is nowhere to report a failed write to standard error.
+        let _ = writeln!(std::io::stderr().lock(), "lifeboat: warning: {} {oddity}", escape::text(what));
     }
     // Errors after the first line do not matter.
     let _ = std::io::copy(&mut from.take(1 << 20), &mut std::io::sink());
     Ok(passphrase)
 }
 
-/// The first line of a text in UTF-8, or in UTF-16 with a byte order mark, as PowerShell writes it.
-pub fn decode_line(bytes: &[u8]) -> Option<SecretText> {
-    let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
-        let units = bytes.chunks_exact(2).map(|pair| unit([pair[0], pair[1]]));
-        let characters = char::decode_utf16(units.take_while(|unit| *unit != u16::from(b'\n')));
-        // Allocated at full size, because growing would leave copies in memory.
-        let mut line = Zeroizing::new(String::with_capacity(2 * bytes.len()));
-        characters
-            .into_iter()
-            .try_for_each(|character| character.map(|character| line.push(character)))
-            .ok()?;
-        Some(line)
-    };
-    let line = match bytes {
-        [0xff, 0xfe, text @ ..] => utf16(text, u16::from_le_bytes)?,
-        [0xfe, 0xff, text @ ..] => utf16(text, u16::from_be_bytes)?,
-        _ => {
-            let text = bytes.strip_prefix("\u{feff}".as_bytes()).unwrap_or(bytes);
-            let line = text.split(|byte| *byte == b'\n').next()?;
-            Zeroizing::new(std::str::from_utf8(line).ok()?.to_owned())
-        }
-    };
-    Some(SecretText::new(line.strip_suffix('\r').unwrap_or(&line).to_owned()))
+/// What nobody would type when asked for this secret. It stays, because something may be sealed with it.
+fn oddity(secret: &SecretText) -> Option<&'static str> {
+    if secret.expose().contains('\0') {
+        return Some("looks like UTF-16 or UTF-32; save it as UTF-8, unless it has always been like this");
+    }
+    secret.trimmed().map(|_| "has spaces around the secret; remove them, unless they belong to it")
 }
 
 /// Asks at the terminal, even if standard input and output are redirected.

@@ -21,7 +21,7 @@ use crate::repo::attachment::KIND_SYSTEM;
 use crate::repo::choose::name::SnapshotName;
 use crate::repo::snapshot::Snapshot;
 use crate::sys::clock::SystemClock;
-use crate::sys::file::read_bounded;
+use crate::sys::file::read_text;
 use crate::sys::process;
 use crate::system::capture::{Captured, Options, capture};
 use crate::system::model::{FILE_NAME, SystemState};
@@ -100,10 +100,10 @@ pub fn live(
 fn of_file(path: &Path) -> Result<SystemState, Failure> {
     let inside = path.join(FILE_NAME);
     let path = if path.is_dir() { inside.as_path() } else { path };
-    let bytes = read_bounded(path, limits::SYSTEM_STATE_MAX_BYTES).map_err(|error| {
+    let text = read_text(path, limits::SYSTEM_STATE_MAX_BYTES).map_err(|error| {
         Failure::of(ErrorKind::Usage, &error).hint("make one with `lifeboat system capture`")
     })?;
-    SystemState::from_json(&bytes, &escape::path(path)).map_err(Failure::from)
+    SystemState::from_json(text.as_bytes(), &escape::path(path)).map_err(Failure::from)
 }
 
 /// Reads the state that `backup --system` stored in a snapshot.

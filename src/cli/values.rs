@@ -161,6 +161,16 @@ pub fn parse_diff_side(text: OsString) -> Result<DiffSide, String> {
     }
 }
 
+/// `NAME=FILE`.
+pub fn parse_secret(text: &str) -> Result<(String, PathBuf), String> {
+    match text.split_once('=') {
+        Some((name, file)) if !name.is_empty() && !file.is_empty() => {
+            Ok((name.to_owned(), PathBuf::from(file)))
+        }
+        _ => Err("a secret is NAME=FILE".into()),
+    }
+}
+
 /// A `--map-user` or `--map-group`: files of FROM will belong to TO.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OwnerMap {

@@ -22,6 +22,7 @@ use crate::notify::notifier::Notifier;
 use crate::notify::route::seconds;
 use crate::notify::template::words;
 use crate::sys::process;
+use crate::text::escape;
 
 /// Maximum channels used concurrently.
 const LANES_MAX: usize = 8;
@@ -224,8 +225,9 @@ impl Notifier<'_> {
         };
         if let Some(disabled) = self.disabled.get(name, channel, self.secrets) {
             return Verdict::Refused(format!(
-                "it is disabled because it {}; `lifeboat notify test {name}` enables it again",
-                disabled.why
+                "it is disabled because it {}; `lifeboat notify test {}` enables it again",
+                disabled.why,
+                escape::shell(name)
             ));
         }
         let Some(left) = self.await_turn(name, channel, left) else {
@@ -244,8 +246,9 @@ impl Notifier<'_> {
     fn disable(&self, name: &str, channel: &Channel, why: &str) -> String {
         match self.disable_channel(name, channel, why) {
             Ok(()) => format!(
-                "{why}; it is disabled until its configuration changes or `lifeboat notify test {name}` \
-                 succeeds"
+                "{why}; it is disabled until its configuration changes or `lifeboat notify test {}` \
+                 succeeds",
+                escape::shell(name)
             ),
             // The channel is tried again with the next message.
             Err(error) => format!("{why}; that could not be recorded: {error}"),

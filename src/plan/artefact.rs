@@ -18,7 +18,7 @@ use crate::plan::forecast::{Forecast, Objective, State, Verdict};
 use crate::plan::probe::Verify;
 use crate::restore::options::Sample;
 use crate::sys::exact_path::ExactPath;
-use crate::sys::file::{atomic_write, read_bounded};
+use crate::sys::file::{atomic_write, read_text};
 use crate::system::action::{Action, CommandLine, DiskIdentity, Operation, Stdin, TargetDisk};
 use crate::system::database::task::{DumpTask, Task};
 
@@ -291,9 +291,9 @@ impl Plan {
 
     /// Reads a plan, and verifies its id.
     pub fn read(path: &Path) -> Result<Self, PlanError> {
-        let bytes = read_bounded(path, PLAN_MAX_BYTES).map_err(PlanError::Read)?;
+        let text = read_text(path, PLAN_MAX_BYTES).map_err(PlanError::Read)?;
         let broken = |why: String| PlanError::Broken { path: path.to_owned(), why };
-        let mut plan: Self = serde_json::from_slice(&bytes).map_err(|error| broken(error.to_string()))?;
+        let mut plan: Self = serde_json::from_str(&text).map_err(|error| broken(error.to_string()))?;
         if plan.schema != SCHEMA {
             return Err(broken(format!("its schema is {:?}, not {SCHEMA}", plan.schema)));
         }

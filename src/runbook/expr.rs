@@ -5,6 +5,8 @@
 //! `steps.ID.FIELD` and `run.FIELD`. Lint checks every reference, and a missing value is an error rather than
 //! an empty string.
 
+mod size;
+
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -94,6 +96,7 @@ impl Template {
         if self.is_plain() {
             return Ok(self.text.clone());
         }
+        size::check_template(&self.text).map_err(|why| refuse(&self.text, why))?;
         let rendered = environment()
             .render_str(&self.text, Serde(scope))
             .map_err(|source| error(&self.text, &source))?;
@@ -125,6 +128,7 @@ impl Template {
         if self.is_plain() {
             return Ok(BTreeSet::new());
         }
+        size::check_template(&self.text).map_err(|why| refuse(&self.text, why))?;
         let environment = environment();
         let template =
             environment.template_from_str(&self.text).map_err(|source| error(&self.text, &source))?;
@@ -135,6 +139,7 @@ impl Template {
 impl Expression {
     /// Evaluates the expression in `scope`. A non-boolean result is an error.
     pub fn holds(&self, scope: &Value) -> Result<bool, String> {
+        size::check_condition(&self.text).map_err(|why| refuse(&self.text, why))?;
         let environment = environment();
         let fail = |source: minijinja::Error| error(&self.text, &source);
         let compiled = environment.compile_expression(&self.text).map_err(fail)?;
@@ -145,6 +150,7 @@ impl Expression {
 
     /// Every name that the expression refers to.
     pub fn references(&self) -> Result<BTreeSet<Reference>, String> {
+        size::check_condition(&self.text).map_err(|why| refuse(&self.text, why))?;
         let environment = environment();
         let compiled =
             environment.compile_expression(&self.text).map_err(|source| error(&self.text, &source))?;

@@ -13,6 +13,7 @@ use std::path::{Path, PathBuf};
 use serde::{Deserialize, Serialize};
 
 use crate::base::role::Role;
+use crate::base::saved;
 use crate::base::time::Timestamp;
 use crate::repo::evidence::{self, Audience, EvidenceError, New, RUNBOOKS_PREFIX};
 use crate::repo::keyring::Keyring;
@@ -71,7 +72,7 @@ pub fn load(path: &Path) -> Result<String, RunbookError> {
     if is_open {
         return Err(refuse("can be written by anyone, so it is not used (see chmod o-w)"));
     }
-    String::from_utf8(bytes).map_err(|_| refuse("is not UTF-8 text"))
+    saved::text(&bytes).map_err(|why| refuse(&format!("cannot be read: {why}")))
 }
 
 /// The source of every readable runbook in a directory.
@@ -165,7 +166,8 @@ pub fn unknown<'a>(
 ) -> Result<Option<&'a str>, EvidenceError> {
     for (name, text) in texts {
         let file = dir.filter(|_| is_runbook_name(name)).map(|dir| dir.join(format!("{name}.toml")));
-        let is_here = file.is_some_and(|file| load(&file).is_ok_and(|own| own == *text));
+        let is_here = file
+            .is_some_and(|file| load(&file).is_ok_and(|own| saved::is_same(own.as_bytes(), text.as_bytes())));
         if !is_here && !is_published(client, keyring, name, text)? {
             return Ok(Some(name));
         }

@@ -5,20 +5,13 @@
 //! server only writes answers to inboxes; it is stateless, and nothing is lost if it is not running. It uses
 //! plain HTTP: to reach it from other machines, put a TLS proxy in front of it.
 
-use std::convert::Infallible;
-use std::net::SocketAddr;
+use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
-use std::time::Duration;
 
 use http_body_util::{BodyExt as _, Full, Limited};
 use hyper::body::{Bytes, Incoming};
 use hyper::header::{CACHE_CONTROL, CONTENT_TYPE, HeaderValue};
-use hyper::server::conn::http1;
-use hyper::service::service_fn;
 use hyper::{Method, Request, Response, StatusCode};
-use hyper_util::rt::{TokioIo, TokioTimer};
-use tokio::net::TcpListener;
-use tokio::sync::Semaphore;
 
 use crate::base::hex::percent_decode;
 use crate::base::monitor::Interrupt;
@@ -30,14 +23,10 @@ use crate::runbook::record::{Answer, Mode, OperatorAction};
 use crate::runbook::runs::Runs;
 use crate::runbook::state::{RunState, StepState};
 use crate::text::html::{escape as html, page as whole_page};
+use crate::web;
 
 const BODY_MAX_BYTES: usize = 128 << 10;
-/// How long a request may take to arrive.
-const REQUEST_LIMIT: Duration = Duration::from_secs(20);
 const STEPS_SHOWN_MAX: usize = 3;
-const CONNECTIONS_MAX: usize = 64;
-/// How often to check for an interrupt.
-const INTERRUPT_EVERY: Duration = Duration::from_millis(200);
 
 pub struct Context {
     pub runs: Runs,
@@ -53,48 +42,17 @@ pub fn serve(
     ready: impl FnOnce(SocketAddr),
 ) -> Result<(), RunbookError> {
     let failed = |source| RunbookError::Serve { address: address.to_string(), source };
-    let runtime =
-        tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().map_err(failed)?;
-    runtime.block_on(async {
-        let listener = TcpListener::bind(address).await.map_err(failed)?;
-        ready(listener.local_addr().map_err(failed)?);
-        let (context, places) = (Arc::new(context), Arc::new(Semaphore::new(CONNECTIONS_MAX)));
-        while !interrupt.is_set() {
-            let Ok(accepted) = tokio::time::timeout(INTERRUPT_EVERY, listener.accept()).await else {
-                continue;
-            };
-            // Errors from `accept`, such as too many open files, are temporary.
-            let Ok((stream, _)) = accepted else {
-                tokio::time::sleep(INTERRUPT_EVERY).await;
-                continue;
-            };
-            let Ok(place) = Arc::clone(&places).try_acquire_owned() else { continue };
-            let context = Arc::clone(&context);
-            tokio::spawn(async move {
-                let _place = place;
-                let service = service_fn(move |request| answer(Arc::clone(&context), request));
-                let mut server = http1::Builder::new();
-                server.timer(TokioTimer::new()).header_read_timeout(REQUEST_LIMIT).keep_alive(false);
-                // Clients that disconnect are ignored.
-                let _ = tokio::time::timeout(
-                    REQUEST_LIMIT * 2,
-                    server.serve_connection(TokioIo::new(stream), service),
-                )
-                .await;
-            });
-        }
-        Ok(())
-    })
+    let listener = TcpListener::bind(address).map_err(failed)?;
+    ready(listener.local_addr().map_err(failed)?);
+    let context = Arc::new(context);
+    web::serve(listener, interrupt, move |request| answer(Arc::clone(&context), request)).map_err(failed)
 }
 
-async fn answer(
-    context: Arc<Context>,
-    request: Request<Incoming>,
-) -> Result<Response<Full<Bytes>>, Infallible> {
+async fn answer(context: Arc<Context>, request: Request<Incoming>) -> Response<Full<Bytes>> {
     let (parts, body) = request.into_parts();
     let token = parts.uri.path().strip_prefix("/a/").map(str::to_owned);
     let Some(token) = token else {
-        return Ok(match parts.uri.path() {
+        return match parts.uri.path() {
             "/health" => respond(StatusCode::OK, "ok\n".into(), "text/plain; charset=utf-8"),
             _ => page(
                 StatusCode::NOT_FOUND,
@@ -102,7 +60,7 @@ async fn answer(
                 "<p>This is not a link to a \
                  run.</p>",
             ),
-        });
+        };
     };
     let mut refuses = false;
     let note = match parts.method {
@@ -113,13 +71,13 @@ async fn answer(
                 refuses = body.split(|byte| *byte == b'&').any(|field| field == b"refuse=");
                 Some(note_of(&body))
             }
-            Err(_) => return Ok(page(StatusCode::PAYLOAD_TOO_LARGE, "That is too long", "")),
+            Err(_) => return page(StatusCode::PAYLOAD_TOO_LARGE, "That is too long", ""),
         },
-        _ => return Ok(page(StatusCode::METHOD_NOT_ALLOWED, "Not supported", "")),
+        _ => return page(StatusCode::METHOD_NOT_ALLOWED, "Not supported", ""),
     };
     // Reading a journal and writing an answer may block.
     let worked = tokio::task::spawn_blocking(move || handle(&context, &token, note, refuses)).await;
-    Ok(worked.unwrap_or_else(|_| page(StatusCode::INTERNAL_SERVER_ERROR, "Something went wrong", "")))
+    worked.unwrap_or_else(|_| page(StatusCode::INTERNAL_SERVER_ERROR, "Something went wrong", ""))
 }
 
 /// Shows a link's form, or submits the answer if `note` is `Some`. An approval link may also refuse.

@@ -10,6 +10,7 @@ use crate::runbook::model::EvidenceForm;
 use crate::runbook::record::{AskKind, Entry};
 use crate::runbook::state::RunState;
 use crate::sys::command::Invocation;
+use crate::sys::home::Home;
 
 #[derive(Clone, Debug, PartialEq)]
 pub struct Message {
@@ -59,6 +60,11 @@ pub trait Services: Sync {
     fn lifeboat(&self, arguments: &[String], repository: Option<&str>) -> Invocation;
 
     fn secret(&self, source: &SecretSource) -> Result<SecretText, String>;
+
+    /// What `~` stands for in the paths of steps.
+    fn home(&self) -> Home {
+        Home::default()
+    }
 }
 
 /// Receives the events of a run.

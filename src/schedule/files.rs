@@ -5,6 +5,8 @@
 use std::path::{Path, PathBuf};
 
 use crate::schedule::calendar::Calendar;
+use crate::schedule::quote::{self, unit_argument, unit_word};
+use crate::text::escape;
 
 /// The first line of every generated file, which identifies the file as ours.
 pub const MARK: &str = "# Written by `lifeboat schedule install`";
@@ -18,6 +20,10 @@ const TIMER: &str = include_str!("lifeboat.timer");
 const CRON: &str = include_str!("lifeboat.cron");
 const FILES: &str = include_str!("files.conf");
 const SYSTEM: &str = include_str!("system.conf");
+
+#[derive(Debug, thiserror::Error)]
+#[error("systemd and cron cannot be given the path {}: it is not printable text", escape::path(.0))]
+pub struct UnfitPath(PathBuf);
 
 /// The program that starts the runs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -70,55 +76,74 @@ impl Task {
     }
 
     /// The name and contents of each file that `scheduler` needs for this task.
-    pub fn files(&self, scheduler: Scheduler, installation: &Installation) -> Vec<(String, String)> {
-        let fill = |template: &str| {
-            template
-                .replace("{what}", &self.words.join(" ").replace('%', "%%"))
-                .replace("{when}", &self.when)
-                .replace("{name}", &self.name)
+    pub fn files(
+        &self,
+        scheduler: Scheduler,
+        installation: &Installation,
+    ) -> Result<Vec<(String, String)>, UnfitPath> {
+        let writable = match &self.rights {
+            Rights::Files(paths) if scheduler == Scheduler::Systemd && installation.is_root => &paths[..],
+            _ => &[],
         };
-        match scheduler {
-            Scheduler::Systemd => vec![
-                (format!("lifeboat-{}.service", self.name), self.service(&fill(SERVICE), installation)),
-                (
-                    format!("lifeboat-{}.timer", self.name),
-                    fill(TIMER).replace("{calendar}", &lines("OnCalendar=", &self.calendar.systemd)),
-                ),
-            ],
-            Scheduler::Cron => {
-                vec![(format!("lifeboat-{}", self.name), self.cron(&fill(CRON), installation))]
-            }
+        let values = installation.variables.iter().map(|(_, value)| value);
+        let mut paths = values.chain(writable).chain([&installation.program]);
+        if let Some(path) = paths.find(|path| !quote::can_hold(path)) {
+            return Err(UnfitPath(path.clone()));
         }
+        let name = &self.name;
+        Ok(match scheduler {
+            Scheduler::Systemd => {
+                let calendar = lines("OnCalendar=", &self.calendar.systemd);
+                vec![
+                    (format!("lifeboat-{name}.service"), self.service(installation)),
+                    (format!("lifeboat-{name}.timer"), self.fill(TIMER, &[("calendar", &calendar)])),
+                ]
+            }
+            Scheduler::Cron => vec![(format!("lifeboat-{name}"), self.cron(installation))],
+        })
     }
 
-    fn service(&self, template: &str, installation: &Installation) -> String {
-        let variable = |(name, value): &(&str, PathBuf)| quoted(&format!("{name}={}", value.display()));
+    /// Fills in each `{name}` of `template`. It takes one pass, so braces in a value stay as they are.
+    fn fill(&self, template: &str, values: &[(&str, &str)]) -> String {
+        let (what, when) = (quote::description(&self.words.join(" ")), quote::description(&self.when));
+        let own = [("what", what.as_str()), ("when", when.as_str()), ("name", self.name.as_str())];
+        let mut parts = template.split('{');
+        let mut text = parts.next().unwrap_or_default().to_owned();
+        for (name, rest) in parts.filter_map(|part| part.split_once('}')) {
+            let value = values.iter().chain(&own).find(|(known, _)| *known == name);
+            text.extend([value.map_or("", |(_, value)| *value), rest]);
+        }
+        text
+    }
+
+    fn service(&self, installation: &Installation) -> String {
+        let variable = |(name, value): &(&str, PathBuf)| unit_word(&format!("{name}={}", value.display()));
         let variables: Vec<String> = installation.variables.iter().map(variable).collect();
         let rights = match &self.rights {
             _ if !installation.is_root => String::new(),
             Rights::System => SYSTEM.to_owned(),
             Rights::Files(writable) => {
                 // `-` makes a path optional, so the run still starts and can report a missing disk.
-                let paths = writable.iter().map(|path| quoted(&format!("-{}", path.display())));
-                let own = [&installation.state_dir, &installation.cache_dir].map(|path| argument(path));
-                FILES
-                    .replace("{override}", if installation.is_guest { " CAP_DAC_OVERRIDE" } else { "" })
-                    .replace("{own}", &own.join(" "))
-                    .replace("{writable}", &paths.collect::<Vec<_>>().join(" "))
+                let paths = writable.iter().map(|path| unit_word(&format!("-{}", path.display())));
+                let paths = paths.collect::<Vec<_>>().join(" ");
+                let own = [&installation.state_dir, &installation.cache_dir];
+                let own = own.map(|path| unit_argument(&path.to_string_lossy())).join(" ");
+                let more = if installation.is_guest { " CAP_DAC_OVERRIDE" } else { "" };
+                self.fill(FILES, &[("override", more), ("own", &own), ("writable", &paths)])
             }
         };
         let servers = if self.rights == Rights::System && self.job().is_some() { KEEP_SERVERS } else { "" };
-        let text = template
-            .replace("{program}", &executable(&installation.program))
-            .replace("{variables}", &lines("Environment=", &variables))
-            .replace("{rights}", &format!("{}\n{servers}{rights}", lines("", &installation.credentials)));
+        let (program, variables) = (executable(&installation.program), lines("Environment=", &variables));
+        let rights = format!("{}\n{servers}{rights}", lines("", &installation.credentials));
+        let text =
+            self.fill(SERVICE, &[("program", &program), ("variables", &variables), ("rights", &rights)]);
         format!("{}\n", text.trim_end())
     }
 
     /// Renders the cron file. Cron mails any output, so the command is silent on success, when busy (status
     /// 11) and when not due (14).
-    fn cron(&self, template: &str, installation: &Installation) -> String {
-        let word = |path: &Path| format!("'{}'", path.display().to_string().replace('\'', "'\\''"));
+    fn cron(&self, installation: &Installation) -> String {
+        let word = |path: &Path| quote::cron_word(&path.to_string_lossy());
         let lock = word(&installation.state_dir.join(format!("schedule-{}.lock", self.name)));
         // `watch` sends its own alarms (status 5); cron would mail them again every hour.
         let silent = if self.name == WATCH { "5|11" } else { "11|14" };
@@ -131,55 +156,45 @@ impl Task {
             self.name
         );
         let user = if installation.is_root { "root " } else { "" };
-        // In cron, a percent sign ends the command.
-        let line = |fields: &String| format!("{fields} {user}{}", command.replace('%', "\\%"));
-        let variables =
-            installation.variables.iter().map(|(name, value)| format!("{name}=\"{}\"", value.display()));
-        template
-            .replace("{variables}", &variables.collect::<Vec<_>>().join("\n"))
-            .replace("{lines}", &self.calendar.cron.iter().map(line).collect::<Vec<_>>().join("\n"))
+        let line = |fields: &String| format!("{fields} {user}{command}");
+        let variable = |(name, value): &(&str, PathBuf)| {
+            format!("{name}={}", quote::cron_value(&value.to_string_lossy()))
+        };
+        let variables = installation.variables.iter().map(variable).collect::<Vec<_>>().join("\n");
+        let lines = self.calendar.cron.iter().map(line).collect::<Vec<_>>().join("\n");
+        self.fill(CRON, &[("variables", &variables), ("lines", &lines)])
     }
 }
 
 /// The configuration path set in a generated service or cron file.
 pub fn configuration_of(text: &str) -> Option<PathBuf> {
-    let value = |start: &str| text.lines().find_map(|line| line.strip_prefix(start)?.strip_suffix('"'));
-    value("Environment=\"LIFEBOAT_CONFIG=").map(unquoted).or(value("LIFEBOAT_CONFIG=\"").map(PathBuf::from))
+    let value = |start: &str| text.lines().find_map(|line| line.strip_prefix(start));
+    let quoted = |start: &str| value(start)?.strip_suffix('"');
+    let of_cron = || quoted("LIFEBOAT_CONFIG=\"").or_else(|| value("LIFEBOAT_CONFIG=")).map(str::to_owned);
+    quoted("Environment=\"LIFEBOAT_CONFIG=").map(quote::of_unit_word).or_else(of_cron).map(PathBuf::from)
 }
 
 /// The program that a generated service or cron file starts.
 pub fn program_of(text: &str) -> Option<PathBuf> {
-    let (command, _) = text.lines().find_map(|line| line.rsplit_once(" schedule run "))?;
+    let mut lines = text.lines().filter(|line| !line.starts_with('#') && !line.starts_with("Description="));
+    let (command, _) = lines.find_map(|line| line.rsplit_once(" schedule run "))?;
     if let Some(command) = command.strip_suffix('"') {
         let word = command.strip_prefix("ExecStart=\"").or_else(|| Some(command.split_once(" sh \"")?.1))?;
-        return Some(unquoted(&word.replace("$$", "$")));
+        return Some(quote::of_unit_word(&word.replace("$$", "$")).into());
     }
-    let (_, word) = command.strip_suffix('\'')?.split_once("ionice -c 3 '")?;
-    Some(word.replace("'\\''", "'").replace("\\%", "%").into())
-}
-
-fn unquoted(word: &str) -> PathBuf {
-    word.replace("%%", "%").replace("\\\"", "\"").replace("\\\\", "\\").into()
+    Some(quote::of_cron_word(command.split_once("ionice -c 3 ")?.1).into())
 }
 
 /// The program part of a systemd command. Uses `sh` if the path has characters that systemd refuses.
 fn executable(path: &Path) -> String {
-    let text = path.display().to_string();
+    let text = path.to_string_lossy();
     if text.contains(['\'', '"', '\\', '$']) {
-        format!("/bin/sh -c 'exec \"$$@\"' sh {}", argument(path))
+        format!("/bin/sh -c 'exec \"$$@\"' sh {}", unit_argument(&text))
     } else {
-        quoted(&text)
+        unit_word(&text)
     }
-}
-
-fn argument(path: &Path) -> String {
-    quoted(&path.display().to_string().replace('$', "$$"))
 }
 
 fn lines(key: &str, values: &[String]) -> String {
     values.iter().map(|value| format!("{key}{value}")).collect::<Vec<_>>().join("\n")
-}
-
-fn quoted(word: &str) -> String {
-    format!("\"{}\"", word.replace('\\', "\\\\").replace('"', "\\\"").replace('%', "%%"))
 }

@@ -6,3 +6,4 @@
 pub mod calendar;
 pub mod files;
 pub mod later;
+pub mod quote;

@@ -10,41 +10,44 @@ use serde::de::DeserializeOwned;
 use toml::Spanned;
 use toml::de::{DeString, DeTable, DeValue};
 
-use crate::base::{duration, size};
-use crate::schema::mistake::{Mistake, UNCLOSED, in_order};
+use crate::base::{duration, saved, size};
+use crate::schema::mistake::{MISTAKES_MAX, Mistake, UNCLOSED, in_order};
 use crate::schema::values::{integer, items, number};
-use crate::schema::{Field, Kind, either};
+use crate::schema::{Field, Kind, doubts, either};
 
 pub type Key<'i> = Spanned<DeString<'i>>;
 pub type Value<'i> = Spanned<DeValue<'i>>;
 
-/// Parses as much of the file as possible, and finds every mistake that the schema alone can detect.
+/// Parses as much of the file as possible, and finds the mistakes and warnings that the schema alone can.
 pub fn parse<'s>(source: &'s str, fields: &[Field]) -> (Spanned<DeTable<'s>>, Vec<Mistake>) {
     let (document, errors) = DeTable::parse_recoverable(source);
     if let Some(mistake) = unclosed(&errors) {
         return (document, vec![mistake]);
     }
-    let mut walk = Walk { file: document.get_ref(), mistakes: errors.iter().map(of_parser).collect() };
+    let mistakes =
+        errors.iter().take(MISTAKES_MAX + 1).map(|error| explain(of_parser(error), source)).collect();
+    let mut walk = Walk { file: document.get_ref(), mistakes, warnings: Vec::new() };
     walk.table(document.get_ref(), fields, "the file", 0..0);
-    let mistakes = walk.mistakes;
+    let mistakes = [walk.mistakes, walk.warnings].concat();
     (document, mistakes)
 }
 
 /// Deserialises the file if it has no mistakes; otherwise returns all the mistakes in line order.
 pub fn finish<T: DeserializeOwned>(source: &str, mut mistakes: Vec<Mistake>) -> Result<T, Vec<Mistake>> {
+    mistakes.retain(|mistake| !mistake.is_warning);
     if mistakes.is_empty() {
         match toml::from_str(source) {
             Ok(values) => return Ok(values),
             Err(error) => mistakes.push(of_parser(&error)),
         }
     }
-    Err(only_first(in_order(source, mistakes)))
+    Err(in_order(source, only_first(mistakes)))
 }
 
 /// Keeps one mistake per position, because the schema check also fails wherever the parser did.
 fn only_first(mut mistakes: Vec<Mistake>) -> Vec<Mistake> {
     let mut seen = BTreeSet::new();
-    mistakes.retain(|mistake| seen.insert((mistake.line, mistake.column)));
+    mistakes.retain(|mistake| seen.insert(mistake.span.start));
     mistakes
 }
 
@@ -66,6 +69,18 @@ fn unclosed(errors: &[toml::de::Error]) -> Option<Mistake> {
 
 fn of_parser(error: &toml::de::Error) -> Mistake {
     Mistake::at(error.span().unwrap_or(0..0), error.message().lines().next().unwrap_or("not TOML"))
+}
+
+/// Names what a word processor has put in the place of `mistake`, because it looks right on the screen.
+fn explain(mistake: Mistake, source: &str) -> Mistake {
+    let why = match source.get(mistake.span.start..).and_then(|rest| rest.chars().next()) {
+        Some('“' | '”' | '„' | '‘' | '’') => "this is a typographic quote; write \" or '",
+        Some(c) if !c.is_ascii() && saved::is_blank(c) => {
+            "this is a non-breaking or invisible space; write a plain one"
+        }
+        _ => return mistake,
+    };
+    Mistake::at(mistake.span, why)
 }
 
 /// The named tables of one kind, such as all `[job.NAME]` tables.
@@ -90,13 +105,22 @@ pub fn texts<'t, 'i>(value: Option<&'t Value<'i>>) -> Vec<(&'t str, Range<usize>
 struct Walk<'a, 'i> {
     file: &'a DeTable<'i>,
     mistakes: Vec<Mistake>,
+    warnings: Vec<Mistake>,
 }
 
 impl Walk<'_, '_> {
+    /// True if no further mistake would be shown.
+    fn is_full(&self) -> bool {
+        self.mistakes.len() > MISTAKES_MAX
+    }
+
     /// Checks a table against its fields. Missing keys are reported at `span`.
     fn table(&mut self, table: &DeTable<'_>, fields: &[Field], of: &str, span: Range<usize>) {
         let (known, of) = known_fields(table, fields, of);
         for (key, value) in table {
+            if self.is_full() {
+                return;
+            }
             let name = key.get_ref().as_ref();
             match known.iter().find(|field| field.name == name) {
                 Some(field) => self.value(value, field.kind, name, fields),
@@ -176,6 +200,9 @@ impl Walk<'_, '_> {
 
     /// Checks a single value or list item.
     fn scalar(&mut self, value: &Value<'_>, kind: Kind, name: &str) {
+        if self.is_full() {
+            return;
+        }
         let inner = value.get_ref();
         let text = inner.as_str().filter(|text| !text.is_empty());
         let fault = match kind {
@@ -201,13 +228,24 @@ impl Walk<'_, '_> {
             _ => None,
         };
         match fault {
-            Some(Ok(())) => {}
+            Some(Ok(())) => self.question(value, kind, name),
             Some(Err(why)) if !why.is_empty() => {
                 let mistake = Mistake::at(value.span(), format!("`{name}`: {why}"));
                 self.mistakes.push(mistake.expected(kind.expected()));
             }
             _ => self.wrong(value, kind, name),
         }
+    }
+
+    /// Warns if a valid value is hardly meant.
+    fn question(&mut self, value: &Value<'_>, kind: Kind, name: &str) {
+        let number = integer(value.get_ref()).map(|number| number.to_string());
+        let Some(text) = value.get_ref().as_str().or(number.as_deref()) else { return };
+        let is_path =
+            matches!(kind, Kind::Path | Kind::Paths) || matches!(kind, Kind::Checked(..)) && name == "url";
+        let doubt =
+            doubts::of_value(name, text).or_else(|| doubts::of_written_path(text).filter(|_| is_path));
+        self.warnings.extend(doubt.map(|doubt| Mistake::warning(value.span(), format!("`{name}`: {doubt}"))));
     }
 
     fn word(&mut self, value: &Value<'_>, words: &[&str], kind: Kind, name: &str) {
@@ -225,9 +263,8 @@ impl Walk<'_, '_> {
         let Some(text) = value.get_ref().as_str() else { return self.wrong(value, kind, name) };
         let file = self.file;
         let tables = sorts.iter().filter_map(|sort| file.get(*sort)?.get_ref().as_table());
-        let known: Vec<&str> =
-            tables.flat_map(|table| table.keys()).map(|key| key.get_ref().as_ref()).collect();
-        if !known.contains(&text) {
+        if !tables.clone().any(|table| table.contains_key(text)) {
+            let known = tables.flat_map(|table| table.keys()).map(|key| -> &str { key.get_ref() });
             let message = format!("there is no {} named `{text}` in this file", either(sorts));
             self.mistakes.push(Mistake::at(value.span(), message).suggest(text, known));
         }

@@ -6,8 +6,17 @@ use std::path::Path;
 
 use serde::Serialize;
 
-use crate::text::escape;
 use crate::text::style::Style;
+use crate::text::{escape, format};
+
+/// The most mistakes, and the most warnings, that are shown for one file.
+pub const MISTAKES_MAX: usize = 100;
+/// The most characters of a line that are shown before a mistake, and from it on.
+const EXCERPT_MAX_CHARS: usize = 160;
+const MESSAGE_MAX_CHARS: usize = 1000;
+/// Bounds on the work for one suggestion.
+const CANDIDATES_MAX: usize = 2000;
+const NAME_MAX_BYTES: usize = 128;
 
 /// A mistake, or a warning about something that works but is probably not intended.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -31,6 +40,9 @@ pub struct Mistake {
     pub is_warning: bool,
     #[serde(skip)]
     source_line: String,
+    /// The part of `source_line` before the mistake.
+    #[serde(skip)]
+    before: String,
 }
 
 impl Mistake {
@@ -62,8 +74,20 @@ impl Mistake {
         let end = floor(source, self.span.end.clamp(start, line_end));
         self.line = source[..start].matches('\n').count() + 1;
         self.column = source[line_start..start].chars().count() + 1;
-        self.text = source[start..end].trim_end().to_owned();
-        self.source_line = source[line_start..line_end].trim_end().to_owned();
+        let before = &source[line_start..start];
+        self.before = match before.char_indices().nth_back(EXCERPT_MAX_CHARS) {
+            Some((at, _)) => format!("…{}", &before[at..]),
+            None => before.to_owned(),
+        };
+        self.text = cut(source[start..end].trim_end(), EXCERPT_MAX_CHARS);
+        let line = format!("{}{}", self.before, cut(&source[start..line_end], EXCERPT_MAX_CHARS));
+        self.source_line = line.trim_end().to_owned();
+        self.message = cut(&self.message, MESSAGE_MAX_CHARS);
+    }
+
+    /// The position and the message alone.
+    pub fn in_a_line(&self, file: &Path) -> String {
+        format!("{}:{}: {}", escape::path(file), self.line, self.message)
     }
 
     /// Renders the position and message, the source line with the mistake underlined, and any advice.
@@ -74,9 +98,8 @@ impl Mistake {
         // Writing to a string cannot fail.
         let number = self.line.to_string();
         let _ = writeln!(text, "  {number} | {}", escape::text(&self.source_line));
-        let before: String = self.source_line.chars().take(self.column.saturating_sub(1)).collect();
         let marks = escape::text(&self.text).chars().count().max(1);
-        let blank = " ".repeat(escape::text(&before).chars().count());
+        let blank = " ".repeat(escape::text(&self.before).chars().count());
         let _ = writeln!(text, "  {:>2$} | {blank}{}", "", style.red(&"^".repeat(marks)), number.len());
         if let Some(expected) = &self.expected {
             let _ = writeln!(text, "  expected {}", escape::text(expected));
@@ -91,16 +114,39 @@ impl Mistake {
 /// Prefixes of the parser's messages about unclosed brackets.
 pub const UNCLOSED: [&str; 2] = ["unclosed array", "unclosed inline table"];
 
-/// Adds lines and columns to `mistakes` and sorts them. An unclosed bracket suppresses all the others.
+/// Adds lines and columns to `mistakes` and sorts them. Those beyond [`MISTAKES_MAX`] become one
+/// that says so, and an unclosed bracket suppresses all the others.
 pub fn in_order(source: &str, mut mistakes: Vec<Mistake>) -> Vec<Mistake> {
     let is_unclosed =
         |mistake: &Mistake| UNCLOSED.iter().any(|beginning| mistake.message.starts_with(beginning));
     if let Some(at) = mistakes.iter().position(is_unclosed) {
         mistakes = vec![mistakes.swap_remove(at)];
     }
-    mistakes.iter_mut().for_each(|mistake| mistake.locate(source));
     mistakes.sort_by_key(|mistake| (mistake.span.start, mistake.is_warning));
+    let mut counts = [0; 2];
+    mistakes.retain_mut(|mistake| {
+        let count = &mut counts[usize::from(mistake.is_warning)];
+        *count += 1;
+        if *count == MISTAKES_MAX + 1 {
+            let last = Mistake::at(mistake.span.clone(), format!("there are more; {MISTAKES_MAX} are shown"));
+            *mistake = Mistake { is_warning: mistake.is_warning, ..last };
+        }
+        *count <= MISTAKES_MAX + 1
+    });
+    mistakes.iter_mut().for_each(|mistake| mistake.locate(source));
     mistakes
+}
+
+/// `3 mistakes`, or `more than 100 mistakes`.
+pub fn count(mistakes: &[Mistake]) -> String {
+    match mistakes.len() {
+        count @ ..=MISTAKES_MAX => format::counted(count as u64, "mistake", "mistakes"),
+        _ => format!("more than {MISTAKES_MAX} mistakes"),
+    }
+}
+
+fn cut(text: &str, max_chars: usize) -> String {
+    text.char_indices().nth(max_chars).map_or_else(|| text.to_owned(), |(at, _)| format!("{}…", &text[..at]))
 }
 
 /// The start of the character that contains the byte `at`.
@@ -118,6 +164,8 @@ pub fn nearest<N: AsRef<str>>(typed: &str, names: impl IntoIterator<Item = N>) -
     let typed = plain(typed);
     let (score, name) = names
         .into_iter()
+        .take(CANDIDATES_MAX)
+        .filter(|name| typed.len().max(name.as_ref().len()) <= NAME_MAX_BYTES)
         .map(|name| (strsim::jaro_winkler(&typed, &plain(name.as_ref())), name))
         .max_by(|(left, _), (right, _)| left.total_cmp(right))?;
     (score > 0.8).then(|| name.as_ref().to_owned())

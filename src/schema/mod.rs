@@ -5,6 +5,7 @@
 //! suggestions are in `mistake`. The types here are shared by all files; each file adds its own as functions.
 
 pub mod check;
+pub mod doubts;
 pub mod keys;
 pub mod mistake;
 pub mod values;
@@ -23,7 +24,7 @@ pub enum Kind {
     Text,
     /// A list of strings. As with all lists, a single item may be written without brackets.
     Texts,
-    /// A path. `~/` is the home directory; relative paths are resolved from the file's own directory.
+    /// A path. `~` and `$HOME` are the home directory; relative paths start at the file's directory.
     Path,
     /// A list of such paths.
     Paths,

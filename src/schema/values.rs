@@ -11,7 +11,7 @@ use toml::Spanned;
 use toml::de::DeValue;
 
 use crate::base::{duration as lengths, size as sizes};
-use crate::filter::Patterns;
+use crate::filter;
 
 pub fn integer(value: &DeValue<'_>) -> Option<i64> {
     let number = value.as_integer()?;
@@ -34,7 +34,7 @@ pub fn items<'t, 'i>(value: &'t Spanned<DeValue<'i>>) -> &'t [Spanned<DeValue<'i
 
 /// Checks a pattern for files to include or leave out.
 pub fn pattern(text: &str) -> Result<(), String> {
-    Patterns::new(&[text.to_owned()]).map(drop).map_err(|error| error.to_string())
+    filter::check_pattern(text).map_err(|error| error.to_string())
 }
 
 /// Checks a command: either a string, or a list of a program and its arguments.

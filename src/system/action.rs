@@ -20,6 +20,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::sys::child::Ending;
 use crate::sys::command::Finished;
+use crate::sys::quote;
 use crate::system::database::task::{DumpTask, Task};
 use crate::system::rebuild::rewrite::Rewrite;
 
@@ -431,13 +432,10 @@ impl CommandLine {
     }
 }
 
+/// Quotes a word; a placeholder such as `%{disk0:2}` stands for a device's path, which needs no quotes.
 fn quote(word: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "_-+=./:,@%{}".contains(c);
-    if !word.is_empty() && word.chars().all(is_plain) {
-        word.to_owned()
-    } else {
-        format!("'{}'", word.replace('\'', "'\\''"))
-    }
+    let bare = word.replace("%{", "").replace('}', "");
+    if quote::script(&bare) == bare { word.to_owned() } else { quote::script(word) }
 }
 
 pub fn disk(name: &str) -> String {

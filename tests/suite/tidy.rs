@@ -16,7 +16,7 @@ const FLOORS: &[&[&str]] = &[
     &["base"],
     &["sys"],
     &["chunker", "compress", "crypto", "filter", "store", "text"],
-    &["notify", "pack", "schedule", "schema"],
+    &["notify", "pack", "schedule", "schema", "web"],
     &["index"],
     &["repo"],
     &["backup", "browse", "restore", "system", "maintain"],

@@ -252,6 +252,7 @@ pub struct StreamArgs {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let chosen = chosen(args, context)?;
+    context.question_settings();
     let several = chosen.len() > 1;
     let mut worst: Option<Outcome> = None;
     let mut failures: Vec<Failure> = Vec::new();

@@ -11,6 +11,7 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
+use crate::base::saved;
 use crate::cli::choosing::{self, FilterArgs};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -184,7 +185,7 @@ fn fetch(
 /// the lost machine's.
 pub fn keep_address(url: &str, context: &Context) -> Result<(), Failure> {
     let path = destination(context)?;
-    let Ok(mut text) = std::fs::read_to_string(&path) else { return Ok(()) };
+    let Ok(mut text) = settings::read(&path) else { return Ok(()) };
     if let Some(old) = key::name(&mut text, (url, None), &path, &context.environment) {
         atomic_write(&path, text.as_bytes())?;
         let (old, new, path) = (escape::text(&old), escape::text(url), escape::path(&path));
@@ -216,7 +217,8 @@ fn install(
 /// Writes all files, or none if an existing one differs.
 fn write(files: &[(PathBuf, String)], force: bool) -> Result<(), Failure> {
     let differs = |(path, text): &&(PathBuf, String)| {
-        path.symlink_metadata().is_ok() && !std::fs::read(path).is_ok_and(|there| there == text.as_bytes())
+        path.symlink_metadata().is_ok()
+            && !std::fs::read(path).is_ok_and(|there| saved::is_same(&there, text.as_bytes()))
     };
     if let Some((path, _)) = files.iter().find(differs).filter(|_| !force) {
         return Err(Failure::usage(format!(

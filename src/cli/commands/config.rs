@@ -9,8 +9,8 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::opening;
 use crate::cli::published::{Row, SiteFiles};
 use crate::cli::settings::model::Settings;
-use crate::cli::settings::{self, SettingsError};
-use crate::schema::mistake::Mistake;
+use crate::cli::settings::{self, SettingsError, doubts};
+use crate::schema::mistake::{self, Mistake};
 use crate::text::{escape, format};
 
 /// Commands for the configuration.
@@ -18,7 +18,8 @@ use crate::text::{escape, format};
 pub enum Command {
     /// List every mistake in the configuration, with its line
     ///
-    /// Checks keys, values, names and combinations. The exit status is 2 if there is a mistake, or no
+    /// Checks keys, values, names and combinations, and warns of values that are hardly meant and of patterns
+    /// that cannot match. The exit status is 2 if there is a mistake, or no
     /// configuration. If it has changed and names a restorer's key, it is then published as with `config
     /// publish`; a file given with --config is only checked.
     #[command(after_help = examples! {
@@ -57,11 +58,18 @@ fn path(context: &Context) -> Result<PathBuf, Failure> {
 }
 
 fn check(path: &Path, context: &Context) -> CommandResult {
-    let (loaded, mistakes) = match settings::load(path, &context.environment) {
+    let source = settings::read(path)?;
+    let (loaded, mistakes) = match settings::parse(&source, path, &context.environment) {
         Ok(loaded) => (loaded, Vec::new()),
         Err(SettingsError::Mistakes { mistakes, .. }) => (Settings::default(), mistakes),
         Err(error) => return Err(error.into()),
     };
+    let mut warnings = Vec::new();
+    if mistakes.is_empty() {
+        warnings.extend(doubts::of_values(&source, &loaded));
+        warnings.extend(doubts::of_patterns(&source, &loaded, &context.environment.home()));
+        warnings.sort_by_key(|warning| warning.span.start);
+    }
     if context.output.json {
         context.output.document(&object! {
             schema: "lifeboat.config-check/1",
@@ -70,11 +78,18 @@ fn check(path: &Path, context: &Context) -> CommandResult {
             repositories: loaded.repository.keys().map(String::as_str).collect::<Vec<_>>(),
             jobs: loaded.job.keys().map(String::as_str).collect::<Vec<_>>(),
             mistakes: &mistakes,
+            warnings: &warnings,
         })?;
     } else if mistakes.is_empty() {
         let repositories = format::counted(loaded.repository.len() as u64, "repository", "repositories");
         let jobs = format::counted(loaded.job.len() as u64, "job", "jobs");
-        context.output.text(&format!("{}: no mistakes; {repositories}, {jobs}\n", escape::path(path)))?;
+        let shown: String = warnings.iter().map(|one| one.for_people(path, context.output.style)).collect();
+        let count = match warnings.len() as u64 {
+            0 => String::new(),
+            count => format!(", {}", format::counted(count, "warning", "warnings")),
+        };
+        let path = escape::path(path);
+        context.output.text(&format!("{shown}{path}: no mistakes{count}; {repositories}, {jobs}\n"))?;
     } else {
         list(path, &mistakes, context)?;
     }
@@ -88,7 +103,7 @@ fn check(path: &Path, context: &Context) -> CommandResult {
 fn list(path: &Path, mistakes: &[Mistake], context: &Context) -> CommandResult {
     let mut text: String =
         mistakes.iter().map(|mistake| mistake.for_people(path, context.output.style)).collect();
-    text.push_str(&format::counted(mistakes.len() as u64, "mistake\n", "mistakes\n"));
+    text.push_str(&format!("{}\n", mistake::count(mistakes)));
     context.output.text(&text)
 }
 

@@ -144,6 +144,7 @@ fn not_empty(place: &str, name: &str, url: &str) -> Failure {
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
+    context.question_settings();
     let mut recipients = read_recipients(&args.recipient)?;
     choice.urls().try_for_each(|url| check_empty(url, &choice, context))?;
     if args.passphrase || recipients.is_empty() {

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
+use crate::base::saved;
 use crate::base::secret::SecretText;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
@@ -14,7 +15,7 @@ use crate::cli::secrets::{PassphraseSource, ask_new};
 use crate::cli::values::{Words, one_of, parse_host};
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::repo::slots::name::is_label;
-use crate::sys::file::read_bounded;
+use crate::sys::file::read_text;
 
 const RECIPIENTS_MAX_BYTES: u64 = 1 << 20;
 
@@ -222,20 +223,18 @@ impl NewPassphraseArgs {
 pub fn read_recipients(texts: &[String]) -> Result<Vec<SlotRecipient>, Failure> {
     let mut recipients = Vec::new();
     for text in texts {
-        let is_key = ["age1", "ssh-", "AGE-", "ecdsa-", "sk-"].iter().any(|start| text.starts_with(start));
+        let first = text.trim_start_matches(saved::is_blank);
+        let is_key = ["age1", "ssh-", "AGE-", "ecdsa-", "sk-"].iter().any(|start| first.starts_with(start));
         let lines = if is_key {
             text.clone()
         } else {
-            let path = Path::new(text);
-            let bytes = read_bounded(path, RECIPIENTS_MAX_BYTES).map_err(|error| {
+            read_text(Path::new(text), RECIPIENTS_MAX_BYTES).map_err(|error| {
                 Failure::of(ErrorKind::Usage, &error)
                     .hint("--recipient takes age1…, ssh-ed25519 …, ssh-rsa …, or a file with such lines")
-            })?;
-            String::from_utf8_lossy(&bytes).into_owned()
+            })?
         };
-        let keys = lines.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
         let before = recipients.len();
-        for key in keys {
+        for (_, key) in saved::entries(&lines) {
             let recipient =
                 SlotRecipient::parse(key).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
             recipients.push(recipient);

@@ -10,6 +10,7 @@ use std::time::Duration;
 use clap::builder::PossibleValuesParser;
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::saved;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Notifications};
@@ -313,10 +314,10 @@ pub fn send(args: &SendArgs, context: &Context) -> CommandResult {
 fn text_of(args: &SendArgs) -> Result<String, Failure> {
     match args.text.as_deref() {
         Some("-") => {
-            let mut text = String::new();
-            let read = std::io::stdin().lock().take(TEXT_MAX_BYTES).read_to_string(&mut text);
+            let mut bytes = Vec::new();
+            let read = std::io::stdin().lock().take(TEXT_MAX_BYTES).read_to_end(&mut bytes);
             read.map_err(|error| Failure::usage(format!("cannot read standard input as text: {error}")))?;
-            Ok(text)
+            saved::text(&bytes).map_err(|why| Failure::usage(format!("standard input: {why}")))
         }
         text => Ok(text.unwrap_or_default().to_owned()),
     }

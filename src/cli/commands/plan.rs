@@ -15,7 +15,7 @@ use crate::cli::choosing::FilterArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
 use crate::cli::guarding::TrustedArg;
-use crate::cli::values::{Words, one_of, parse_snapshot};
+use crate::cli::values::{Words, one_of, parse_secret, parse_snapshot};
 use crate::cli::warm_up::ColdArgs;
 use crate::plan::file::model::TargetKind;
 use crate::repo::choose::name::SnapshotName;
@@ -252,15 +252,6 @@ pub struct ApplyArgs {
 
     #[command(flatten)]
     pub cold: ColdArgs,
-}
-
-fn parse_secret(text: &str) -> Result<(String, PathBuf), String> {
-    match text.split_once('=') {
-        Some((name, file)) if !name.is_empty() && !file.is_empty() => {
-            Ok((name.to_owned(), PathBuf::from(file)))
-        }
-        _ => Err("a secret is NAME=FILE".into()),
-    }
 }
 
 pub fn run(command: &Command, context: &Context) -> CommandResult {

@@ -13,17 +13,22 @@ use crate::notify::model::{Directory, Rule, SecretSource};
 use crate::notify::notifier::Notifier;
 use crate::sys::clock::SystemClock;
 use crate::sys::command::{Input, Invocation};
+use crate::sys::home::Home;
 
 const SECRET_LIMIT: Duration = Duration::from_secs(20);
 
 /// Reads the secrets that channels refer to.
 pub struct CliSecrets {
     credentials: Option<PathBuf>,
+    pub home: Home,
 }
 
 impl CliSecrets {
     pub fn of(context: &Context) -> Self {
-        Self { credentials: context.environment.path("CREDENTIALS_DIRECTORY") }
+        Self {
+            credentials: context.environment.path("CREDENTIALS_DIRECTORY"),
+            home: context.environment.home(),
+        }
     }
 }
 
@@ -33,7 +38,7 @@ impl Secrets for CliSecrets {
         let file = |path: &PathBuf| secrets::read_file(path, "secret").map_err(message_of);
         match source {
             SecretSource::Plain(text) => Ok(SecretText::new(text.clone())),
-            SecretSource::File(path) => file(path),
+            SecretSource::File(path) => file(&self.home.typed(path)),
             SecretSource::Variable(name) => secrets::read_variable(name).map_err(message_of),
             SecretSource::Credential(name) => match &self.credentials {
                 Some(dir) => file(&dir.join(name)),

@@ -5,6 +5,7 @@
 
 pub mod check;
 pub mod database;
+pub mod doubts;
 pub mod model;
 pub mod notify;
 pub mod protect;
@@ -16,14 +17,12 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::saved::{self, NotText};
 use crate::cli::environment::{Base, Environment};
 use crate::cli::settings::model::{JobSettings, Settings};
-use crate::schema::mistake::Mistake;
+use crate::schema::mistake::{Mistake, count};
+use crate::sys::home::Home;
 use crate::text::{escape, format};
-
-fn count(mistakes: &[Mistake]) -> String {
-    format::counted(mistakes.len() as u64, "mistake", "mistakes")
-}
 
 pub const SYSTEM_FILE: &str = "/etc/lifeboat/lifeboat.toml";
 /// The file beside the configuration in which `setup` saves the URL of the webhook.
@@ -37,8 +36,8 @@ pub enum SettingsError {
     Read { path: PathBuf, source: std::io::Error },
     #[error("the configuration {} is larger than {}", escape::path(.path), format::size(FILE_MAX_BYTES))]
     TooLarge { path: PathBuf },
-    #[error("the configuration {} is not UTF-8 text", escape::path(.path))]
-    NotText { path: PathBuf },
+    #[error("the configuration {} cannot be read: {why}", escape::path(.path))]
+    NotText { path: PathBuf, why: NotText },
     /// Any user could edit the file to run commands.
     #[error("anyone can write the configuration {}, so it is not used (see chmod o-w)", escape::path(.path))]
     Writable { path: PathBuf },
@@ -80,7 +79,7 @@ pub fn parse(source: &str, path: &Path, environment: &Environment) -> Result<Set
         .map_err(|mistakes| SettingsError::Mistakes { path: path.to_owned(), mistakes })?;
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let base = absolute.parent().unwrap_or(Path::new("/"));
-    settings.resolve_paths(base, environment.path("HOME").as_deref());
+    settings.resolve_paths(base, &environment.home());
     for repository in settings.repository.values_mut() {
         repository.url = repository.s3.fold(&repository.url);
     }
@@ -108,9 +107,9 @@ impl Settings {
         lost
     }
 
-    /// Makes every path absolute: `~/` means `home`, and other relative paths start at `base`.
-    pub fn resolve_paths(&mut self, base: &Path, home: Option<&Path>) {
-        let resolve = |path: &mut PathBuf| *path = absolute(path, base, home);
+    /// Makes every path absolute: `~` and `$HOME` mean `home`, and other relative paths start at `base`.
+    pub fn resolve_paths(&mut self, base: &Path, home: &Home) {
+        let resolve = |path: &mut PathBuf| *path = home.written(path, base);
         self.defaults.cache_dir.iter_mut().for_each(resolve);
         self.defaults.state_dir.iter_mut().for_each(resolve);
         for repository in self.repository.values_mut() {
@@ -119,19 +118,16 @@ impl Settings {
             repository.s3.ca_bundle.iter_mut().for_each(resolve);
             let replicas = repository.replica.iter_mut().map(|replica| &mut replica.url);
             for url in std::iter::once(&mut repository.url).chain(replicas) {
-                if !url.contains("://") {
-                    // If the absolute path is not UTF-8 (the home directory may not be), leave the URL
-                    // unchanged.
-                    let path = absolute(Path::new(url.as_str()), base, home);
-                    *url = path.into_os_string().into_string().unwrap_or_else(|_| url.clone());
-                }
+                // The state directory knows a repository below `~/` by its address without a final slash.
+                let written = if url.starts_with("~/") { url.trim_end_matches('/') } else { url.as_str() };
+                *url = home.address(written, base);
             }
         }
         for channel in self.channel.values_mut() {
             channel.ca_file.iter_mut().chain(&mut channel.socket).for_each(resolve);
             for text in channel.secrets() {
                 if let Some(path) = text.strip_prefix("file:") {
-                    *text = format!("file:{}", absolute(Path::new(path), base, home).display());
+                    *text = format!("file:{}", home.written(Path::new(path), base).display());
                 }
             }
         }
@@ -148,14 +144,6 @@ impl Settings {
     }
 }
 
-fn absolute(path: &Path, base: &Path, home: Option<&Path>) -> PathBuf {
-    match (path.strip_prefix("~"), home) {
-        (Ok(rest), Some(home)) if rest.as_os_str().is_empty() => home.to_owned(),
-        (Ok(rest), Some(home)) => home.join(rest),
-        _ => base.join(path),
-    }
-}
-
 pub fn read(path: &Path) -> Result<String, SettingsError> {
     let fail = |source| SettingsError::Read { path: path.to_owned(), source };
     let file = std::fs::File::open(path).map_err(fail)?;
@@ -167,7 +155,7 @@ pub fn read(path: &Path) -> Result<String, SettingsError> {
     if bytes.len() as u64 > FILE_MAX_BYTES {
         return Err(SettingsError::TooLarge { path: path.to_owned() });
     }
-    String::from_utf8(bytes).map_err(|_| SettingsError::NotText { path: path.to_owned() })
+    saved::text(&bytes).map_err(|why| SettingsError::NotText { path: path.to_owned(), why })
 }
 
 #[cfg(test)]

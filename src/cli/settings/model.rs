@@ -197,11 +197,11 @@ mod tests {
     fn paths_begin_at_the_file_or_at_home() {
         let mut settings: Settings = toml::from_str(
             "[repository.a]\nurl = 'repo'\nidentity_file = '~/key'\n\
-             [[repository.a.replica]]\nname = 'x'\nurl = '~/copy'\n[repository.b]\nurl = 's3://b/p'\n\
+             [[repository.a.replica]]\nname = 'x'\nurl = '~/copy/'\n[repository.b]\nurl = 's3://b/p'\n\
              [job.j]\nsources = ['~', '/etc', 'here']",
         )
         .unwrap();
-        settings.resolve_paths(Path::new("/conf"), Some(Path::new("/home/me")));
+        settings.resolve_paths(Path::new("/conf"), &crate::sys::home::Home::new(Some("/home/me".as_ref())));
         assert_eq!(settings.repository["a"].url, "/conf/repo");
         assert_eq!(settings.repository["a"].replica[0].url, "/home/me/copy");
         assert_eq!(settings.repository["a"].identity_file, [Path::new("/home/me/key")]);

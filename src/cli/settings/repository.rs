@@ -1,6 +1,6 @@
 //! `[repository.NAME]`: a repository's location, keys and store options.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use crate::cli::settings::notify::model::{RULES, RuleSettings};
@@ -10,6 +10,7 @@ use crate::schema::keys::keys;
 use crate::store::foreign;
 use crate::store::replicas::spec;
 use crate::store::s3::options::with_option;
+use crate::sys::home::Home;
 
 const URL: Kind = Kind::Checked("a directory or s3://BUCKET/PREFIX, in quotes", url);
 const REPLICA_NAME: Kind = Kind::Checked("a name in quotes: letters, digits, `.`, `_` and `-`", |name| {
@@ -27,7 +28,7 @@ fn url(url: &str) -> Result<(), String> {
     match url.split_once("://") {
         Some(("s3" | "file", _)) => Ok(()),
         // Paths in the configuration may start with the home directory.
-        _ if url.starts_with("~/") => Ok(()),
+        _ if Home::default().address(url, Path::new("")) != url => Ok(()),
         _ => foreign::explain(url).map_or(Ok(()), Err),
     }
 }

@@ -14,6 +14,7 @@ use crate::backup::walk::Redirects;
 use crate::filter::Filter;
 use crate::repo::attachment::{Contributor, DIRECTORY};
 use crate::sys::error::{SysError, show_path};
+use crate::sys::quote;
 use crate::sys::stat::FileKind;
 
 pub struct Resolved {
@@ -101,10 +102,10 @@ fn contentless_remark(path: &Path) -> Option<String> {
     } else {
         return None;
     };
-    let path = show_path(path.as_os_str().as_bytes());
+    let (word, path) = (quote::printed(path), show_path(path.as_os_str().as_bytes()));
     let mut text = format!("{path} is {what}, and only its name is backed up, not its contents");
     if can_be_read {
-        text.push_str(&format!("; for that, run `lifeboat backup --stdin --stdin-name NAME < {path}`"));
+        text.push_str(&format!("; for that, run `lifeboat backup --stdin --stdin-name NAME < {word}`"));
     }
     Some(text)
 }

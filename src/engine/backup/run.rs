@@ -251,6 +251,12 @@ impl Run<'_> {
                     let text = format!("the pattern `{}` matches nothing", show_path(pattern.as_bytes()));
                     self.context.monitor.event(Event::Detail(&text));
                 }
+                // A pattern that lies outside the sources is harmless, so only the first backup names it.
+                let is_first = walked.as_ref().is_ok_and(|taken| taken.old.is_none());
+                let sources = if is_first { resolved.source_paths() } else { Vec::new() };
+                for doubt in resolved.filter.doubts(&sources).iter().filter(|_| walked.is_ok()) {
+                    self.notes.warn(&doubt.to_string());
+                }
                 match guard.map_or(Ok(None), |mut guard| guard.after()) {
                     Ok(fault) => fault.iter().for_each(|fault| self.notes.fault(b"/", fault)),
                     // A failed thaw takes precedence over any walk error, because the machine may still be

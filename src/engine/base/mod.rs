@@ -12,6 +12,7 @@ pub mod monitor;
 pub mod order;
 pub mod recycle;
 pub mod role;
+pub mod saved;
 pub mod secret;
 pub mod size;
 pub mod time;

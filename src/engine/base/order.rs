@@ -1,12 +1,16 @@
 //! Topological sorting: orders items so that each comes after its dependencies.
 
+use std::collections::HashMap;
+
 /// The indices of `things` in dependency order, or the ids of a cycle. Unknown ids are ignored.
 pub fn by_need<'a, T, N: IntoIterator<Item = &'a str>>(
     things: &'a [T],
     id: impl Fn(&'a T) -> &'a str,
     needs: impl Fn(&'a T) -> N,
 ) -> Result<Vec<usize>, Vec<&'a str>> {
-    let place = |need: &str| things.iter().position(|thing| id(thing) == need);
+    // Reversed, so that the first of several with one id counts.
+    let places: HashMap<&str, usize> = things.iter().enumerate().rev().map(|(at, it)| (id(it), at)).collect();
+    let place = |need: &str| places.get(need).copied();
     let needs: Vec<Vec<usize>> =
         things.iter().map(|thing| needs(thing).into_iter().filter_map(place).collect()).collect();
     let mut done = vec![false; things.len()];

@@ -44,6 +44,12 @@ impl SecretText {
     pub fn expose(&self) -> &str {
         &self.0
     }
+
+    /// The text without the blanks around it; `None` if it has none.
+    pub fn trimmed(&self) -> Option<Self> {
+        let trimmed = self.0.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
+        (trimmed.len() < self.0.len()).then(|| Self::new(trimmed.to_owned()))
+    }
 }
 
 impl fmt::Debug for SecretText {

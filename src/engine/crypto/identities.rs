@@ -12,6 +12,7 @@ use zeroize::Zeroizing;
 
 use crate::base::limits;
 use crate::base::limits::WORK_FACTOR_MAX;
+use crate::base::saved;
 use crate::base::secret::SecretText;
 use crate::crypto::error::{CryptoError, from_decrypt};
 use crate::crypto::header;
@@ -69,23 +70,17 @@ impl IdentitySet {
         }
         let unlocked = unlock_file(contents, name, prompts)?;
         let contents = unlocked.as_ref().map_or(contents, |unlocked| unlocked.as_slice());
-        let text = std::str::from_utf8(contents).map_err(|_| refuse("it is not text"))?;
-        // Editors on Windows may write a byte order mark.
-        let text = text.trim_start_matches('\u{feff}');
+        let text = Zeroizing::new(saved::text(contents).map_err(|why| refuse(&why.to_string()))?);
         if text.contains("-----BEGIN") {
-            let key = SshIdentity::parse(text, name, prompts)?;
+            let key = SshIdentity::parse(&Zeroizing::new(saved::flush_left(&text)), name, prompts)?;
             return Ok(Self { members: vec![Member::Ssh(Box::new(key))] });
         }
-        Self::parse_lines(text, name, prompts)
+        Self::parse_lines(&text, name, prompts)
     }
 
     fn parse_lines(text: &str, name: &str, prompts: &Arc<dyn Prompts>) -> Result<Self, CryptoError> {
         let mut members = Vec::new();
-        for (number, line) in text.lines().enumerate() {
-            let line = line.trim();
-            if line.is_empty() || line.starts_with('#') {
-                continue;
-            }
+        for (number, line) in saved::entries(text) {
             if let Ok(identity) = line.parse() {
                 members.push(Member::X25519(Identity(identity)));
             } else if let Ok(identity) = line.parse::<age::plugin::Identity>() {
@@ -93,9 +88,9 @@ impl IdentitySet {
             } else {
                 // Report only the line number, because the line may be a mistyped private key.
                 let reason = if line.starts_with("age1") || line.starts_with("ssh-") {
-                    format!("line {} is a public key; the private key is needed", number + 1)
+                    format!("line {number} is a public key; the private key is needed")
                 } else {
-                    format!("line {} is not an identity", number + 1)
+                    format!("line {number} is not an identity")
                 };
                 return Err(CryptoError::Identity { name: name.into(), reason });
             }
@@ -187,9 +182,16 @@ impl Member {
             }
             Member::Passphrase(_) if work_factor_of(stanzas).is_none() => Err(CryptoError::NotForUs),
             Member::Passphrase(passphrase) => {
-                let mut identity = age::scrypt::Identity::new(secret_string(passphrase));
-                identity.set_max_work_factor(WORK_FACTOR_MAX);
-                open_with(&identity, sealed)
+                let open = |passphrase: &SecretText| {
+                    let mut identity = age::scrypt::Identity::new(secret_string(passphrase));
+                    identity.set_max_work_factor(WORK_FACTOR_MAX);
+                    open_with(&identity, sealed)
+                };
+                // Spaces around it may be part of it, or come from pasting.
+                match (open(passphrase), passphrase.trimmed()) {
+                    (Err(CryptoError::NotForUs), Some(trimmed)) => open(&trimmed),
+                    (opened, _) => opened,
+                }
             }
         }
     }
@@ -243,12 +245,14 @@ pub fn unlock_file(
     name: &str,
     prompts: &Arc<dyn Prompts>,
 ) -> Result<Option<Zeroizing<Vec<u8>>>, CryptoError> {
-    let armored = contents.trim_ascii_start().starts_with(b"-----BEGIN AGE ENCRYPTED FILE-----");
-    if armored || contents.starts_with(b"age-encryption.org/") {
-        open_identity_file(contents, name, prompts).map(Some)
-    } else {
-        Ok(None)
+    if contents.starts_with(b"age-encryption.org/") {
+        return open_identity_file(contents, name, prompts).map(Some);
     }
+    let text = Zeroizing::new(saved::text(contents).unwrap_or_default());
+    let flush = Zeroizing::new(saved::flush_left(&text));
+    let flush = flush.trim_start();
+    let is_armored = flush.starts_with("-----BEGIN AGE ENCRYPTED FILE-----");
+    is_armored.then(|| open_identity_file(flush.as_bytes(), name, prompts)).transpose()
 }
 
 /// Decrypts an identity file that is encrypted with a passphrase.

@@ -23,7 +23,7 @@ pub(super) fn through_links(text: &str) -> Option<String> {
     })?
 }
 
-fn escape(path: &str) -> String {
+pub(super) fn escape(path: &str) -> String {
     let mut escaped = String::with_capacity(path.len());
     for c in path.trim_end_matches('/').chars() {
         if matches!(c, '*' | '?' | '[' | '\\') {

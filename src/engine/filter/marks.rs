@@ -5,9 +5,11 @@
 
 use std::io::Read as _;
 
+use crate::base::saved;
 use crate::filter::pattern::{self, Origin, Rule};
 use crate::filter::reason::{CACHE_TAG, FilterError};
 use crate::filter::rules::RuleSet;
+use crate::filter::spellings::look_alikes;
 use crate::sys::dir::{DirHandle, Listed, Listing};
 use crate::sys::error::{SysResult, show_path};
 use crate::sys::path::check_name;
@@ -117,7 +119,8 @@ pub(super) fn parse_ignore_file(contents: &[u8], place: &str, warnings: &mut Vec
         warnings.push(format!("{place} is longer than {IGNORE_FILE_MAX_BYTES} bytes, and is ignored"));
         return None;
     }
-    let rules = parse_lines(contents, place, warnings);
+    let contents = saved::bytes(contents).map_err(|why| warnings.push(format!("{place} is ignored: {why}")));
+    let rules = parse_lines(&contents.ok()?, place, warnings);
     let wildcards = rules.iter().filter(|rule| rule.text.contains(['*', '?', '[']));
     let wildcards_bytes: usize = wildcards.map(|rule| rule.text.len()).sum();
     if rules.len() > IGNORE_RULES_MAX || wildcards_bytes > IGNORE_WILDCARDS_MAX_BYTES {
@@ -150,7 +153,11 @@ fn parse_lines(contents: &[u8], place: &str, warnings: &mut Vec<String>) -> Vec<
             Err(_) => Err("it is not UTF-8 (`?` matches any single byte)".to_owned()),
         };
         match parsed {
-            Ok(rule) => rules.push(rule),
+            Ok(rule) => {
+                let alike = look_alikes(&rule.text);
+                let alike: Vec<Rule> = alike.iter().flat_map(|other| rule.also_as(other, false)).collect();
+                rules.extend([rule].into_iter().chain(alike));
+            }
             Err(problem) => {
                 bad_lines += 1;
                 if bad_lines <= WARNINGS_MAX {

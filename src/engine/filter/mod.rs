@@ -12,6 +12,7 @@
 //! Walking is done elsewhere.
 
 mod class;
+mod doubts;
 mod kept;
 mod links;
 mod marks;
@@ -19,6 +20,7 @@ mod options;
 mod pattern;
 mod reason;
 mod rules;
+mod spellings;
 mod stored;
 
 use std::os::unix::fs::MetadataExt as _;
@@ -27,10 +29,12 @@ use std::sync::Arc;
 
 use rustix::fs::StatxAttributes;
 
+pub use self::doubts::{Doubt, doubt};
 pub use self::kept::Rules;
 pub use self::marks::{IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
-pub use self::options::FilterOptions;
+pub use self::options::{FilterOptions, check_pattern, read_exclude_file};
 pub use self::reason::{FilterError, Reason};
+pub use self::spellings::at_home;
 pub use self::stored::Patterns;
 
 use self::marks::Mark;
@@ -155,6 +159,11 @@ impl Filter {
     pub fn unmatched(&self) -> Vec<String> {
         self.rules.unmatched(|_| true)
     }
+
+    /// Patterns that have matched nothing so far, and hardly will in `sources` (anywhere, if empty).
+    pub fn doubts(&self, sources: &[PathBuf]) -> Vec<Doubt> {
+        doubts::among(&self.rules.rules, sources)
+    }
 }
 
 impl DirFilter {
@@ -211,6 +220,7 @@ impl DirFilter {
         let Some(rules) = marks::ignore_rules(dir, path, listing, &mut entered.warnings) else {
             return entered;
         };
+        entered.warnings.extend(doubts::among(&rules.rules, &[]).iter().map(Doubt::to_string));
         entered.filter = self.clone().with_layer(path, rules, &mut entered.warnings);
         entered
     }

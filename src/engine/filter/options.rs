@@ -1,14 +1,24 @@
 //! The exclude options, and the parsing of their patterns.
 
 use std::os::unix::ffi::OsStrExt as _;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use crate::filter::links::through_links;
 use crate::filter::pattern::{self, Origin, Rule};
 use crate::filter::reason::FilterError;
 use crate::filter::rules::RuleSet;
-use crate::sys::error::show_path;
+use crate::filter::spellings::{at_home, look_alikes};
+use crate::sys::error::{SysResult, show_path};
+use crate::sys::file::read_text;
+use crate::sys::home::Home;
+
+const FILE_MAX_BYTES: u64 = 16 << 20;
+/// The most patterns of one backup; each takes a few KiB of memory.
+const PATTERNS_MAX: usize = 250_000;
+/// Limits for the patterns among them that need a regular expression, which takes many times as much.
+const WILDCARDS_MAX: usize = 10_000;
+const WILDCARDS_MAX_BYTES: usize = 512 << 10;
 
 /// Everything that the user wants left out.
 #[derive(Clone, Debug)]
@@ -34,6 +44,8 @@ pub struct FilterOptions {
     pub ignore_files: bool,
     /// Lifeboat's own directories (repository, cache and state), which are never backed up.
     pub own: Vec<PathBuf>,
+    /// What `~/` and `$HOME/` at the start of a pattern stand for.
+    pub home: Home,
 }
 
 impl Default for FilterOptions {
@@ -50,46 +62,81 @@ impl Default for FilterOptions {
             one_file_system: false,
             ignore_files: true,
             own: Vec::new(),
+            home: Home::default(),
         }
     }
 }
 
+/// An exclude file, as `FilterOptions` takes it.
+pub fn read_exclude_file(path: &Path) -> SysResult<(PathBuf, String)> {
+    Ok((path.to_owned(), read_text(path, FILE_MAX_BYTES)?))
+}
+
+/// Checks the syntax of one pattern.
+pub fn check_pattern(text: &str) -> Result<(), FilterError> {
+    let origin = Origin { place: "exclude".into(), line: None };
+    Rule::parse(text, origin.clone(), false).map(drop).map_err(|problem| wrong(text, &origin, problem))
+}
+
+fn wrong(text: &str, origin: &Origin, problem: String) -> FilterError {
+    FilterError::Pattern { pattern: text.chars().take(200).collect(), origin: origin.to_string(), problem }
+}
+
+/// A pattern, where it was written, and whether it ignores case.
+type Written = (String, Origin, bool);
+
 /// Parses the patterns of all options, in order of increasing precedence.
 pub(super) fn parse_rules(options: &FilterOptions) -> Result<Vec<Rule>, FilterError> {
-    let mut rules = Vec::new();
+    let mut written: Vec<Written> = Vec::new();
     for (place, texts, ignore_case) in
         [("exclude", &options.exclude, false), ("iexclude", &options.iexclude, true)]
     {
-        let place: Arc<str> = place.into();
-        for text in texts {
-            push_rule(&mut rules, text, Origin { place: place.clone(), line: None }, ignore_case)?;
-        }
+        let origin = Origin { place: place.into(), line: None };
+        written.extend(texts.iter().map(|text| (text.clone(), origin.clone(), ignore_case)));
     }
     for (path, contents) in &options.exclude_files {
         let place: Arc<str> = show_path(path.as_os_str().as_bytes()).into();
-        for (line, text) in pattern::lines(contents.as_bytes()) {
-            // Nothing is lost here: splitting valid UTF-8 at ASCII bytes yields valid UTF-8.
-            let text = String::from_utf8_lossy(text);
-            push_rule(&mut rules, &text, Origin { place: place.clone(), line: Some(line) }, false)?;
+        let room = (PATTERNS_MAX + 1).saturating_sub(written.len());
+        for (line, text) in pattern::lines(contents.as_bytes()).take(room) {
+            // Nothing is lost here: valid UTF-8 is split between characters.
+            let text = String::from_utf8_lossy(text).into_owned();
+            written.push((text, Origin { place: place.clone(), line: Some(line) }, false));
         }
+    }
+    check_amount(&written)?;
+    let mut rules = Vec::with_capacity(written.len());
+    for (text, origin, ignore_case) in written {
+        let spelled = spell(&text, origin.clone(), ignore_case, &options.home);
+        rules.extend(spelled.map_err(|problem| wrong(&text, &origin, problem))?);
     }
     Ok(rules)
 }
 
-/// Adds the rule `text`, plus a copy for the resolved path if it passes through symlinks.
-fn push_rule(
-    rules: &mut Vec<Rule>,
-    text: &str,
-    origin: Origin,
-    ignore_case: bool,
-) -> Result<(), FilterError> {
-    let place = origin.to_string();
-    let failed = |problem| FilterError::Pattern { pattern: text.to_owned(), origin: place.clone(), problem };
-    let rule = Rule::parse(text, origin, ignore_case).map_err(failed)?;
-    let elsewhere = through_links(text).map(|other| rule.also_as(&other, ignore_case)).transpose();
-    rules.push(rule);
-    rules.extend(elsewhere.map_err(failed)?);
-    Ok(())
+fn check_amount(written: &[Written]) -> Result<(), FilterError> {
+    let costly =
+        written.iter().filter(|(text, _, ignore_case)| *ignore_case || text.contains(['*', '?', '[']));
+    let (count, bytes) = costly.fold((0, 0), |(count, bytes), (text, ..)| (count + 1, bytes + text.len()));
+    if written.len() <= PATTERNS_MAX && count <= WILDCARDS_MAX && bytes <= WILDCARDS_MAX_BYTES {
+        return Ok(());
+    }
+    let problem = format!(
+        "the limit is {PATTERNS_MAX} patterns, of which {WILDCARDS_MAX} ({} KiB in all) may have wildcards",
+        WILDCARDS_MAX_BYTES >> 10
+    );
+    Err(FilterError::TooMany { problem })
+}
+
+/// The rule `text`, and a copy for each other spelling: at home, without symlinks, with other accents.
+fn spell(text: &str, origin: Origin, ignore_case: bool, home: &Home) -> Result<Vec<Rule>, String> {
+    let rule = Rule::parse(text, origin, ignore_case)?;
+    let mut others = Vec::from_iter(at_home(text, home));
+    others.extend(through_links(others.first().map_or(text, String::as_str)));
+    let alike: Vec<String> = others.iter().map(String::as_str).chain([text]).flat_map(look_alikes).collect();
+    let mut rules = vec![rule];
+    for other in others.iter().chain(&alike) {
+        rules.push(rules[0].also_as(other, ignore_case)?);
+    }
+    Ok(rules)
 }
 
 /// Compiles `rules`; the error names the offending pattern if there is a single one.

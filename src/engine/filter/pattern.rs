@@ -13,6 +13,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use globset::{Candidate, Glob, GlobBuilder};
 
+use crate::base::saved::is_blank;
 use crate::filter::class;
 
 /// Longest line of a pattern file, in bytes: a pattern longer than any path matches nothing.
@@ -169,24 +170,20 @@ fn push_literal(c: char, ignore_case: bool, glob: &mut String) {
     }
 }
 
-/// Yields a file's patterns with line numbers, dropping comments, blank lines and trailing spaces.
+/// Yields the patterns of a decoded file with line numbers, without comments and the blanks around them.
 pub(super) fn lines(contents: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
-    let contents = contents.strip_prefix(b"\xef\xbb\xbf").unwrap_or(contents);
     let lines = contents.split(|byte| *byte == b'\n').zip(1..);
     lines.filter_map(|(line, number)| {
-        let line = trim_spaces(line.strip_suffix(b"\r").unwrap_or(line));
+        let line = str::from_utf8(line).map_or(line.trim_ascii(), |line| trim(line).as_bytes());
         (!line.is_empty() && line[0] != b'#').then_some((number, line))
     })
 }
 
-fn trim_spaces(line: &[u8]) -> &[u8] {
-    let (mut kept, mut at) = (0, 0);
-    while at < line.len() {
-        let (byte, escapes) = (line[at], line[at] == b'\\');
-        at = line.len().min(at + if escapes { 2 } else { 1 });
-        if byte != b' ' {
-            kept = at;
-        }
-    }
-    &line[..kept]
+/// A blank after a backslash belongs to the pattern, and so does a CR that ends no line, as in `Icon\r`.
+fn trim(line: &str) -> &str {
+    let line = line.trim_start_matches(is_blank);
+    let kept = line.trim_end_matches(|c| is_blank(c) && c != '\r');
+    let backslashes = kept.len() - kept.trim_end_matches('\\').len();
+    let escaped = line[kept.len()..].chars().next().filter(|_| backslashes % 2 == 1);
+    &line[..kept.len() + escaped.map_or(0, char::len_utf8)]
 }

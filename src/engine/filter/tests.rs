@@ -170,7 +170,8 @@ fn names_that_are_no_text_are_matched_byte_by_byte() {
 #[test]
 fn a_reason_names_the_pattern_as_written_and_where_it_stands() {
     let scene = Scene::plain();
-    let contents = "\u{feff}*.a\r\n# comment\n\n*.tmp  \nkept\\ \n".to_owned();
+    let contents =
+        crate::base::saved::text("\u{feff}*.a\r\n# comment\n\n*.tmp  \nkept\\ \n".as_bytes()).unwrap();
     let filter = filter(|options| {
         options.exclude = vec!["{x}".to_owned()];
         options.iexclude = vec!["*.ISO".to_owned()];

@@ -9,6 +9,7 @@ use std::time::Duration;
 use rustix::io::Errno;
 
 use crate::base::error_kind::ErrorKind;
+use crate::sys::quote;
 
 /// A failed store operation: `location` names the store, `key` the object or other resource, and `action` the
 /// operation. Server messages are escaped and truncated.
@@ -106,10 +107,10 @@ fn rights(location: &str) -> String {
             needs in a bucket)"
             .into();
     }
-    let path = location.replace('\'', "'\\''");
+    let path = quote::printed(location);
     format!(
         "it belongs to another user; if the repository is yours, take it back with \
-         `sudo chown -R \"$(id -u):$(id -g)\" '{path}'`"
+         `sudo chown -R \"$(id -u):$(id -g)\" {path}`"
     )
 }
 

@@ -6,7 +6,7 @@
 //!
 //! Left out: shells (callers use `sh -c`), and output that is read while the program runs (`dialogue`).
 
-use std::ffi::{OsStr, OsString};
+use std::ffi::OsString;
 use std::io::{self, Read, Write};
 use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::process::CommandExt as _;
@@ -18,7 +18,8 @@ use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::base::monitor::Interrupt;
 use crate::sys::child::{End, Ending, Environment, Kept, OUTPUT_GRACE, SECRETS};
-use crate::sys::error::{SysError, SysResult, show_path};
+use crate::sys::error::{SysError, SysResult};
+use crate::sys::quote;
 
 /// Default maximum bytes of standard output to keep.
 pub const OUTPUT_MAX_BYTES: usize = 1 << 20;
@@ -138,7 +139,7 @@ impl Invocation {
     /// The command as it could be typed into a shell; only for display.
     pub fn display(&self) -> String {
         let words = std::iter::once(&self.program).chain(&self.arguments);
-        words.map(|word| quote(word)).collect::<Vec<_>>().join(" ")
+        words.map(|word| quote::printed(word)).collect::<Vec<_>>().join(" ")
     }
 
     /// Runs the program to completion. Fails if it cannot be started or its input cannot be read. An
@@ -259,15 +260,6 @@ fn feed(stdin: Option<ChildStdin>, input: Input<'_>, group: Pid) -> io::Result<(
                 }
             }
         }
-    }
-}
-
-fn quote(word: &OsStr) -> String {
-    let is_plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"_-+=./:,@%".contains(byte);
-    let shown = show_path(word.as_bytes());
-    match word.as_bytes() {
-        bytes if !bytes.is_empty() && bytes.iter().all(is_plain) => shown,
-        _ => format!("'{}'", word.to_string_lossy().replace('\'', "'\\''").replace(char::is_control, "?")),
     }
 }
 

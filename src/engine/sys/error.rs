@@ -80,10 +80,11 @@ pub fn show_path(path: &[u8]) -> String {
 }
 
 /// Whether the character is neither a control character nor one that rearranges or hides the text around it.
-fn is_harmless(character: char) -> bool {
+pub fn is_harmless(character: char) -> bool {
     const INVISIBLE: [std::ops::RangeInclusive<char>; 4] =
         ['\u{200b}'..='\u{200f}', '\u{2028}'..='\u{202e}', '\u{2060}'..='\u{2069}', '\u{feff}'..='\u{feff}'];
-    !character.is_control() && !INVISIBLE.iter().any(|range| range.contains(&character))
+    let is_invisible = character == '\u{061c}' || INVISIBLE.iter().any(|range| range.contains(&character));
+    !character.is_control() && !is_invisible
 }
 
 fn push_hex(shown: &mut String, bytes: &[u8]) {

@@ -11,6 +11,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use memmap2::{Mmap, UncheckedAdvice};
 
+use crate::base::saved;
 use crate::sys::error::{SysError, SysResult, show_path};
 
 /// The largest file that is kept in memory if it cannot be copied.
@@ -175,6 +176,20 @@ pub fn read_bounded(path: &Path, max_bytes: u64) -> SysResult<Vec<u8>> {
         Ok(bytes)
     };
     read().map_err(|error| SysError::at("read", path, error))
+}
+
+/// The text of a file that a person may have saved; see `base::saved`.
+pub fn read_text(path: &Path, max_bytes: u64) -> SysResult<String> {
+    let bytes = zeroize::Zeroizing::new(read_bounded(path, max_bytes)?);
+    saved::text(&bytes)
+        .map_err(|why| SysError::at("read", path, io::Error::new(io::ErrorKind::InvalidData, why)))
+}
+
+/// Certificates in PEM, however they were saved or pasted. Comments between them may be in any encoding.
+pub fn read_pem(path: &Path, max_bytes: u64) -> SysResult<Vec<u8>> {
+    let bytes = read_bounded(path, max_bytes)?;
+    let flush = |plain: &[u8]| saved::flush_left(&String::from_utf8_lossy(plain)).into_bytes();
+    Ok(saved::bytes(&bytes).map(|plain| flush(&plain)).unwrap_or(bytes))
 }
 
 /// The absolute form of `path`; unchanged if the working directory is unknown.

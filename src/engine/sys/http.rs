@@ -23,7 +23,7 @@ use ureq::{Agent, AsSendBody, Body, Error, Proxy};
 
 use crate::base::error_kind::ErrorKind;
 use crate::sys::error::{SysError, show_path};
-use crate::sys::file::read_bounded;
+use crate::sys::file::read_pem;
 
 /// The largest certificate file that is read.
 const CERTIFICATES_MAX_BYTES: u64 = 8 << 20;
@@ -344,7 +344,7 @@ fn roots(ca_file: Option<&Path>) -> Result<RootCerts, HttpError> {
 fn certificates(path: &Path) -> Result<Vec<Certificate<'static>>, HttpError> {
     let failed = |why: String| HttpError::Certificates { path: path.to_owned(), why };
     let read = |error: SysError| failed(error.source.to_string());
-    let bytes = read_bounded(path, CERTIFICATES_MAX_BYTES).map_err(read)?;
+    let bytes = read_pem(path, CERTIFICATES_MAX_BYTES).map_err(read)?;
     let mut found = Vec::new();
     for item in parse_pem(&bytes) {
         match item.map_err(|_| failed("it is not PEM".into()))? {

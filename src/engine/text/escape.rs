@@ -9,6 +9,9 @@ use std::ffi::OsStr;
 use std::fmt::Write as _;
 use std::os::unix::ffi::OsStrExt;
 
+use crate::sys::error::is_harmless;
+use crate::sys::quote;
+
 /// Escapes control characters, line breaks and direction marks: `\x1b`, `\n`, `\u{202e}`.
 pub fn text(raw: &str) -> Cow<'_, str> {
     escape(raw, false)
@@ -34,12 +37,29 @@ pub fn bytes(raw: &[u8]) -> String {
 
 /// Quotes a word if necessary, so that users can paste it into a shell.
 pub fn shell(raw: &str) -> String {
-    let is_plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=@%+,".contains(c);
-    if !raw.is_empty() && raw.chars().all(is_plain) {
-        raw.to_owned()
-    } else {
-        format!("'{}'", text(raw).replace('\'', "'\\''"))
+    quote::printed(raw)
+}
+
+/// Text for a chat that renders Markdown, with its lines and web addresses intact.
+pub fn chat(raw: &str) -> String {
+    let mut shown = String::with_capacity(raw.len());
+    for word in lines(raw).split_inclusive(char::is_whitespace) {
+        let is_address = word.starts_with("https://") || word.starts_with("http://");
+        if is_address && !word.contains(['\\', '`', '*', '~', '[', ']', '<', '>', '|']) {
+            shown.push_str(word);
+            continue;
+        }
+        for (at, c) in word.char_indices() {
+            let (before, after) = (&word[..at], &word[at + c.len_utf8()..]);
+            let is_markup = match c {
+                '_' => !before.ends_with(char::is_alphanumeric) || !after.starts_with(char::is_alphanumeric),
+                '#' => at == 0,
+                _ => "\\`*~[]<>|".contains(c),
+            };
+            shown.extend(is_markup.then_some('\\').into_iter().chain([c]));
+        }
     }
+    shown
 }
 
 /// One line, with Markdown's special characters escaped.
@@ -59,7 +79,7 @@ pub fn path(raw: impl AsRef<OsStr>) -> String {
 }
 
 fn escape(raw: &str, keep_lines: bool) -> Cow<'_, str> {
-    let unsafe_here = |c: char| is_unsafe(c) && !(keep_lines && matches!(c, '\n' | '\t'));
+    let unsafe_here = |c: char| !is_harmless(c) && !(keep_lines && matches!(c, '\n' | '\t'));
     if !raw.contains(unsafe_here) {
         return Cow::Borrowed(raw);
     }
@@ -76,12 +96,6 @@ fn escape(raw: &str, keep_lines: bool) -> Cow<'_, str> {
         }
     }
     Cow::Owned(shown)
-}
-
-/// Control characters (C0, DEL, C1), line and paragraph separators, and direction marks (UAX 9).
-fn is_unsafe(c: char) -> bool {
-    let marks = matches!(c, '\u{061c}' | '\u{200b}'..='\u{200f}' | '\u{2060}'..='\u{2069}' | '\u{feff}');
-    c.is_control() || marks || matches!(c, '\u{2028}'..='\u{202e}')
 }
 
 /// A gitignore pattern that matches only this path.

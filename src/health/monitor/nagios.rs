@@ -65,14 +65,20 @@ pub fn check(health: &Health, limits: Limits) -> (State, String) {
         let limit =
             |limit: Option<Duration>| limit.map(|limit| limit.as_secs().to_string()).unwrap_or_default();
         let (warning, critical) = (limit(limits.warning), limit(limits.critical.or(job.objectives.rpo)));
-        let name = job.job.replace(['\'', '='], "_");
-        let name = if job.host == health.host { name } else { format!("{name}@{}", job.host) };
+        let name =
+            if job.host == health.host { job.job.clone() } else { format!("{}@{}", job.job, job.host) };
+        let name = label(&name);
         let age = age(job).map(|age| format!("'{name} age'={age}s;{warning};{critical};0"));
         let size = job.figures.source_bytes.map(|bytes| format!("'{name} size'={bytes}B;;;0"));
         age.into_iter().chain(size)
     });
     let data = data.collect::<Vec<_>>().join(" ");
     (state, format!("{} | {data}", line(state, &sentences.join("; "))))
+}
+
+/// A name for performance data, which has no way to escape its separators.
+fn label(name: &str) -> String {
+    escape::text(name).replace(['\'', '=', '|'], "_")
 }
 
 /// One line without `|`, which would start the performance data.

@@ -10,14 +10,18 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job_name }} on {{ $labels.host }} was last backed up {{ $value | humanizeDuration }} ago"
-          command: "lifeboat backup {{ $labels.job_name }}"
+          command: >-
+            lifeboat backup
+            {{ $labels.job_name | reReplaceAll "'" "'\\''" | reReplaceAll "(?s).*[^\\w.@+-].*" "'$0'" }}
       - alert: BackupNeverSucceeded
         expr: lifeboat_backup_last_success_timestamp_seconds == 0
         for: 1h
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.job_name }} on {{ $labels.host }} has never been backed up"
-          command: "lifeboat backup {{ $labels.job_name }}"
+          command: >-
+            lifeboat backup
+            {{ $labels.job_name | reReplaceAll "'" "'\\''" | reReplaceAll "(?s).*[^\\w.@+-].*" "'$0'" }}
       - alert: BackupFailed
         expr: lifeboat_backup_exit_status > 0 unless lifeboat_backup_exit_status == 3
         labels: {severity: warning}
@@ -59,7 +63,9 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "{{ $value }} objects of {{ $labels.repository }} are damaged"
-          command: "lifeboat check --repo {{ $labels.repository }}"
+          command: >-
+            lifeboat check --repo
+            {{ $labels.repository | reReplaceAll "'" "'\\''" | reReplaceAll "(?s).*[^\\w.@+-].*" "'$0'" }}
       - alert: VerificationOld
         expr: >
           time() - lifeboat_check_oldest_verified_timestamp_seconds
@@ -67,7 +73,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Some packs of {{ $labels.repository }} were last read {{ $value | humanizeDuration }} ago"
-          command: "lifeboat check --read-data --repo {{ $labels.repository }}"
+          command: >-
+            lifeboat check --read-data --repo
+            {{ $labels.repository | reReplaceAll "'" "'\\''" | reReplaceAll "(?s).*[^\\w.@+-].*" "'$0'" }}
       - alert: DrillDueOrTooSlow
         expr: >
           lifeboat_drill_due_timestamp_seconds < time()
@@ -75,14 +83,18 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The recovery of {{ $labels.job_name }} on {{ $labels.host }} is to be drilled, or took too long"
-          command: "lifeboat drill {{ $labels.job_name }}"
+          command: >-
+            lifeboat drill
+            {{ $labels.job_name | reReplaceAll "'" "'\\''" | reReplaceAll "(?s).*[^\\w.@+-].*" "'$0'" }}
       - alert: ReplicaBehind
         expr: lifeboat_replica_up == 0 or lifeboat_replica_missing_objects > 0
         for: 1h
         labels: {severity: warning}
         annotations:
           summary: "The replica {{ $labels.replica }} of {{ $labels.repository }} is down or behind"
-          command: "lifeboat replica sync --repo {{ $labels.repository }}"
+          command: >-
+            lifeboat replica sync --repo
+            {{ $labels.repository | reReplaceAll "'" "'\\''" | reReplaceAll "(?s).*[^\\w.@+-].*" "'$0'" }}
       - alert: LockExpiring
         expr: >
           lifeboat_lock_earliest_expiry_timestamp_seconds - time()
@@ -90,4 +102,6 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A lock in {{ $labels.repository }} ends in {{ $value | humanizeDuration }}"
-          command: "lifeboat lock extend --repo {{ $labels.repository }}"
+          command: >-
+            lifeboat lock extend --repo
+            {{ $labels.repository | reReplaceAll "'" "'\\''" | reReplaceAll "(?s).*[^\\w.@+-].*" "'$0'" }}

@@ -1,66 +1,62 @@
-//! A web server for Prometheus that recomputes the metrics on each request.
+//! Serves the metrics for Prometheus, computed anew for each request.
 //!
-//! It answers one request after another. For TLS or a password, put a proxy in front of it.
+//! The calling thread only computes; `web` talks to the clients, so a slow one holds up nobody.
 
-use std::io::{self, Read as _, Write as _};
-use std::net::{SocketAddr, TcpListener, TcpStream};
+use std::io;
+use std::net::{SocketAddr, TcpListener};
 use std::thread;
-use std::time::Duration;
+
+use crossbeam_channel::{Sender, unbounded};
+use hyper::body::Incoming;
+use hyper::header::{CONTENT_TYPE, HeaderValue};
+use hyper::{Method, Request, StatusCode};
+use tokio::sync::oneshot;
 
 use crate::base::monitor::Interrupt;
+use crate::web::{self, Answer};
 
-/// Polling interval for new connections.
-const LOOK_EVERY: Duration = Duration::from_millis(50);
-/// How long a client may take to send its request, or to receive the response.
-const CLIENT_LIMIT: Duration = Duration::from_secs(3);
-const REQUEST_MAX_BYTES: usize = 16 << 10;
+/// Where a request waits for the metrics, or for the reason why there are none.
+type Waiting = oneshot::Sender<Result<String, String>>;
 
 /// Serves the output of `make` at /metrics until it is interrupted; `ready` gets the address.
 pub fn serve(
     address: SocketAddr,
-    content_type: &str,
+    content_type: &'static str,
     interrupt: &Interrupt,
     ready: impl FnOnce(SocketAddr),
     mut make: impl FnMut() -> Result<String, String>,
 ) -> io::Result<()> {
     let listener = TcpListener::bind(address)?;
-    listener.set_nonblocking(true)?;
     ready(listener.local_addr()?);
-    while !interrupt.is_set() {
-        match listener.accept() {
-            // Clients that disconnect are ignored.
-            Ok((stream, _)) => drop(answer(stream, content_type, &mut make)),
-            Err(_) => thread::sleep(LOOK_EVERY),
-        }
+    let (ask, asked) = unbounded::<Waiting>();
+    let interrupt = interrupt.clone();
+    let server = thread::spawn(move || {
+        web::serve(listener, &interrupt, move |request| answer(request, content_type, ask.clone()))
+    });
+    while let Ok(first) = asked.recv() {
+        // All who are waiting get the same answer, so many requests cost no more than one.
+        let waiting: Vec<Waiting> = asked.try_iter().chain([first]).collect();
+        let made = make();
+        // A client may have gone.
+        waiting.into_iter().for_each(|one| drop(one.send(made.clone())));
     }
-    Ok(())
+    server.join().unwrap_or_else(|_| Err(io::Error::other("the server has failed")))
 }
 
-fn answer(
-    mut stream: TcpStream,
-    content_type: &str,
-    make: &mut impl FnMut() -> Result<String, String>,
-) -> io::Result<()> {
-    stream.set_nonblocking(false)?;
-    stream.set_read_timeout(Some(CLIENT_LIMIT))?;
-    stream.set_write_timeout(Some(CLIENT_LIMIT))?;
-    let mut request = Vec::new();
-    let mut buffer = [0; 1024];
-    while !request.windows(4).any(|end| end == b"\r\n\r\n") {
-        let length = stream.read(&mut buffer)?;
-        if length == 0 || request.len() > REQUEST_MAX_BYTES {
-            return Ok(());
+async fn answer(request: Request<Incoming>, content_type: &'static str, ask: Sender<Waiting>) -> Answer {
+    let (status, body) = if request.method() == Method::GET && request.uri().path() == "/metrics" {
+        let (waiting, made) = oneshot::channel();
+        // If this fails, so does the wait.
+        let _ = ask.send(waiting);
+        match made.await.unwrap_or_else(|error| Err(error.to_string())) {
+            Ok(metrics) => (StatusCode::OK, metrics),
+            Err(why) => (StatusCode::INTERNAL_SERVER_ERROR, format!("{why}\n")),
         }
-        request.extend_from_slice(&buffer[..length]);
-    }
-    let wants_metrics =
-        [&b"GET /metrics "[..], b"GET /metrics?"].iter().any(|begin| request.starts_with(begin));
-    let (status, body) = match wants_metrics.then(make) {
-        Some(Ok(body)) => ("200 OK", body),
-        Some(Err(why)) => ("500 Internal Server Error", format!("{why}\n")),
-        None => ("404 Not Found", "the metrics are at /metrics\n".to_owned()),
+    } else {
+        (StatusCode::NOT_FOUND, "the metrics are at /metrics\n".to_owned())
     };
-    let length = body.len();
-    let head = format!("HTTP/1.1 {status}\r\ncontent-type: {content_type}\r\ncontent-length: {length}\r\n");
-    stream.write_all(format!("{head}connection: close\r\n\r\n{body}").as_bytes())
+    let mut response = Answer::new(body.into());
+    *response.status_mut() = status;
+    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    response
 }

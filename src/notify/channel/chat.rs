@@ -11,6 +11,7 @@ use crate::notify::channel::{
 use crate::notify::event::{Action, Severity};
 use crate::notify::model::{ChannelKind, SecretSource};
 use crate::sys::http::{HttpAnswer, HttpRequest};
+use crate::text::escape;
 
 /// Slack truncates `text` at 40,000 characters, and limits a block's text to 3,000.
 const SLACK_MAX_CHARS: usize = 3000;
@@ -38,10 +39,14 @@ pub fn slack(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -
     let escaped = |text: &str| text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
     let title = escaped(&message.words.title);
     let text = cut_chars(&escaped(&message.words.text), SLACK_MAX_CHARS);
-    let mut blocks = vec![json!({
-        "type": "section",
-        "text": { "type": "mrkdwn", "text": format!("{} *{}*", mark(message), cut_chars(&title, 2900)) },
-    })];
+    let (mark, short) = (mark(message), cut_chars(&title, 2900));
+    // Slack's markup has no escapes, so a title that looks like markup is not bold.
+    let heading = if title.contains(['*', '_', '~', '`', '@', '#', '\n']) {
+        json!({ "type": "plain_text", "text": format!("{mark} {short}"), "emoji": false })
+    } else {
+        json!({ "type": "mrkdwn", "text": format!("{mark} *{short}*") })
+    };
+    let mut blocks = vec![json!({ "type": "section", "text": heading })];
     if !text.is_empty() {
         blocks.push(
             json!({ "type": "section", "text": { "type": "plain_text", "text": text, "emoji": false } }),
@@ -59,7 +64,7 @@ pub fn slack(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -
     if !links.is_empty() {
         blocks.push(json!({ "type": "section", "text": { "type": "mrkdwn", "text": links.join(" · ") } }));
     }
-    let body = json!({ "text": cut_chars(&title, SLACK_MAX_CHARS), "blocks": blocks });
+    let body = json!({ "text": cut_chars(&title, SLACK_MAX_CHARS), "mrkdwn": false, "blocks": blocks });
     let answer = attempt.ask(&json_body(HttpRequest::new("POST", url.expose()), &body))?;
     let text = answer.text();
     if !answer.is_success() && SLACK_FINAL.iter().any(|word| text.contains(word)) {
@@ -78,11 +83,11 @@ pub fn teams(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>) -
         _ => "attention",
     };
     let mut card = vec![json!({
-        "type": "TextBlock", "text": cut_bytes(&message.words.title, 1000), "weight": "bolder",
+        "type": "TextBlock", "text": cut_bytes(&escape::chat(&message.words.title), 1000), "weight": "bolder",
         "size": "medium", "color": color, "wrap": true,
     })];
     if !message.words.text.is_empty() {
-        let text = cut_bytes(&message.words.text, TEAMS_MAX_BYTES).replace('\n', "\n\n");
+        let text = cut_bytes(&escape::chat(&message.words.text), TEAMS_MAX_BYTES).replace('\n', "\n\n");
         card.push(json!({ "type": "TextBlock", "text": text, "wrap": true }));
     }
     let mut content = json!({
@@ -109,7 +114,8 @@ pub fn discord(attempt: &Attempt<'_>, url: &SecretSource, message: &Message<'_>)
     let url = attempt.secret(url)?;
     let link = message.ack_url.as_ref().map(|link| format!("\nAcknowledge: <{link}>")).unwrap_or_default();
     let room = DISCORD_MAX_CHARS.saturating_sub(link.chars().count());
-    let text = format!("{} **{}**\n{}", mark(message), message.words.title, message.words.text);
+    let (title, text) = (escape::chat(&message.words.title), escape::chat(&message.words.text));
+    let text = format!("{} **{title}**\n{text}", mark(message));
     let body = json!({
         "content": format!("{}{link}", cut_chars(text.trim_end(), room)),
         "allowed_mentions": { "parse": [] },

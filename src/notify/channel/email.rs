@@ -20,7 +20,7 @@ use crate::base::error_kind::chain;
 use crate::notify::channel::{Attempt, Message, Verdict, cut_chars};
 use crate::notify::event::{Action, Severity};
 use crate::notify::model::{ChannelKind, SmtpTls};
-use crate::sys::file::read_bounded;
+use crate::sys::file::read_pem;
 
 /// How long each step of the exchange may take.
 const STEP_LIMIT: Duration = Duration::from_secs(20);
@@ -51,7 +51,7 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
         });
     }
     if let Some((user, password)) = login {
-        let password = attempt.secret(password)?;
+        let password = attempt.password(password)?;
         builder = builder.credentials(Credentials::new(user.clone(), password.expose().to_owned()));
     }
     Ok(match builder.build().send(&mail) {
@@ -121,7 +121,7 @@ fn parameters(attempt: &Attempt<'_>, host: &str) -> Result<TlsParameters, Verdic
         let failed = |why: String| {
             Verdict::Later(None, format!("cannot read certificates from {}: {why}", path.display()))
         };
-        let bytes = read_bounded(path, 8 << 20).map_err(|error| failed(error.source.to_string()))?;
+        let bytes = read_pem(path, 8 << 20).map_err(|error| failed(error.source.to_string()))?;
         let certificate = Certificate::from_pem(&bytes).map_err(|error| failed(error.to_string()))?;
         builder = builder.add_root_certificate(certificate);
     }

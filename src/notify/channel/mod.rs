@@ -206,6 +206,12 @@ impl Attempt<'_> {
     /// Reads a secret. Failures are treated as temporary: a credential may be mid-rotation, or a password
     /// manager locked.
     pub fn secret(&self, source: &SecretSource) -> Result<SecretText, Verdict> {
+        // Spaces around an address or a token can only come from pasting.
+        self.password(source).map(|secret| secret.trimmed().unwrap_or(secret))
+    }
+
+    /// Reads a secret that may begin or end with a space.
+    pub fn password(&self, source: &SecretSource) -> Result<SecretText, Verdict> {
         self.secrets.read(source).map_err(|why| Verdict::Later(None, why))
     }
 

@@ -117,7 +117,7 @@ fn authorize(attempt: &Attempt<'_>, request: HttpRequest) -> Result<HttpRequest,
     }
     Ok(match login {
         Some((user, password)) => {
-            request.header("authorization", basic(user, attempt.secret(password)?.expose()))
+            request.header("authorization", basic(user, attempt.password(password)?.expose()))
         }
         None => request,
     })

@@ -24,7 +24,7 @@ pub fn send(attempt: &Attempt<'_>, message: &Message<'_>) -> Result<Verdict, Ver
         .header("webhook-id", &message.key)
         .header("webhook-timestamp", &time);
     if let Some(key) = key {
-        let key = attempt.secret(key)?;
+        let key = attempt.password(key)?;
         let signature = sign(key.expose(), &message.key, &time, &body).map_err(Verdict::Refused)?;
         request = request.header("webhook-signature", signature);
     }

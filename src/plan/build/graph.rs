@@ -1,6 +1,6 @@
 //! Sorts components and steps into dependency order.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use crate::base::order::by_need;
 use crate::plan::artefact::Step;
@@ -47,21 +47,26 @@ pub fn order(needs: &BTreeMap<String, BTreeSet<String>>) -> Result<Vec<String>, 
 
 /// A component's final steps, which none of its other steps needs. Dependent components wait for them.
 pub fn ends_of(steps: &[Step], component: &str) -> Vec<String> {
-    let own: Vec<&Step> = steps.iter().filter(|step| step.component == component).collect();
-    let is_waited_for = |id: &str| own.iter().any(|step| step.needs.iter().any(|need| need == id));
+    ends(&steps.iter().filter(|step| step.component == component).collect::<Vec<_>>())
+}
+
+fn ends(own: &[&Step]) -> Vec<String> {
+    let is_waited_for = |id: &String| own.iter().any(|step| step.id != *id && step.needs.contains(id));
     own.iter().filter(|step| !is_waited_for(&step.id)).map(|step| step.id.clone()).collect()
 }
 
 /// The steps that `component` waits for. A dependency without steps passes on its own dependencies.
 pub fn awaited(steps: &[Step], needs: &BTreeMap<String, BTreeSet<String>>, component: &str) -> Vec<String> {
-    let mut all = Vec::new();
-    for need in &needs[component] {
-        let mut ends = ends_of(steps, need);
-        if ends.is_empty() {
-            ends = awaited(steps, needs, need);
+    let mut by_component: HashMap<&str, Vec<&Step>> = HashMap::new();
+    steps.iter().for_each(|step| by_component.entry(&step.component).or_default().push(step));
+    let (mut all, mut seen) = (Vec::new(), HashSet::new());
+    let mut open: Vec<&String> = needs[component].iter().rev().collect();
+    while let Some(need) = open.pop() {
+        match by_component.get(need.as_str()) {
+            _ if !seen.insert(need) => {}
+            Some(own) => all.extend(ends(own)),
+            None => open.extend(needs[need].iter().rev()),
         }
-        ends.retain(|id| !all.contains(id));
-        all.extend(ends);
     }
     all
 }

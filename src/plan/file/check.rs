@@ -2,16 +2,21 @@
 //!
 //! Only a file without mistakes becomes a [`PlanFile`].
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Range;
-
 use toml::de::DeTable;
 
+use crate::base::order::by_need;
+use crate::filter::doubt;
 use crate::plan::file::model::PlanFile;
 use crate::plan::file::schema::{FILE, NAME};
 use crate::schema::Kind;
 use crate::schema::check::{Key, finish, named, parse, texts};
-use crate::schema::mistake::Mistake;
+use crate::schema::mistake::{Mistake, in_order};
+use crate::schema::values::integer;
+
+/// The most components of one plan.
+const COMPONENTS_MAX: usize = 1000;
+/// The most pairs in which one component waits for another; `order` makes each wait for all before it.
+const WAITS_MAX: usize = 50_000;
 
 /// Parses a plan file, or returns all of its mistakes in line order.
 pub fn check(source: &str) -> Result<PlanFile, Vec<Mistake>> {
@@ -38,11 +43,27 @@ pub fn check(source: &str) -> Result<PlanFile, Vec<Mistake>> {
         let mistake = Mistake::at(0..0, "the plan has no component: it would restore nothing");
         mistakes.push(mistake.expected("at least one [component.NAME]"));
     }
+    if let Some((key, _)) = components.get(COMPONENTS_MAX) {
+        let message = format!("the plan has {} components; the limit is {COMPONENTS_MAX}", components.len());
+        return finish(source, vec![Mistake::at(key.span(), message)]);
+    }
     for (key, table) in &components {
         component(key, table, &mut mistakes);
     }
-    mistakes.extend(circle(&components));
+    mistakes.extend(too_many_waits(&components).or_else(|| circle(&components)));
     finish(source, mistakes)
+}
+
+/// The warnings about a plan file that has no mistakes.
+pub fn warnings(source: &str) -> Vec<Mistake> {
+    let (document, mut warnings) = parse(source, FILE);
+    for (_, table) in named(document.get_ref(), "component") {
+        for (pattern, span) in texts(table.get("exclude")) {
+            let message = doubt(pattern).map(|why| format!("`{pattern}` will hardly match: {why}"));
+            warnings.extend(message.map(|message| Mistake::warning(span, message)));
+        }
+    }
+    in_order(source, warnings)
 }
 
 fn component(key: &Key<'_>, table: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
@@ -78,34 +99,31 @@ fn component(key: &Key<'_>, table: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
     }
 }
 
-/// The first dependency cycle among the components.
-fn circle(components: &[(&Key<'_>, &DeTable<'_>)]) -> Option<Mistake> {
-    let needs: BTreeMap<&str, Vec<(&str, Range<usize>)>> =
-        components.iter().map(|(key, table)| (key.get_ref().as_ref(), texts(table.get("needs")))).collect();
-    needs.iter().find_map(|(name, named)| {
-        named.iter().find_map(|(needed, span)| {
-            let way = way(&needs, needed, name)?.join(" → ");
-            Some(Mistake::at(span.clone(), format!("components wait for each other: {name} → {way}")))
+fn too_many_waits(components: &[(&Key<'_>, &DeTable<'_>)]) -> Option<Mistake> {
+    let order = |table: &DeTable<'_>| table.get("order").and_then(|order| integer(order.get_ref()));
+    let places: Vec<(Option<&str>, i64)> = components
+        .iter()
+        .map(|(_, table)| {
+            (table.get("group").and_then(|it| it.get_ref().as_str()), order(table).unwrap_or(0))
         })
-    })
+        .collect();
+    let mut waits = 0;
+    let ((key, _), _) = components.iter().zip(&places).find(|((_, table), (group, place))| {
+        let before = places.iter().filter(|(other, at)| group.is_some() && other == group && at < place);
+        waits += texts(table.get("needs")).len() + before.count();
+        waits > WAITS_MAX
+    })?;
+    let message = format!("components wait for each other in more than {WAITS_MAX} pairs");
+    Some(Mistake::at(key.span(), message).expected("a chain of `needs` instead of a long `order`"))
 }
 
-/// The dependency path from `from` to `to`, if there is one.
-fn way<'a>(
-    needs: &BTreeMap<&'a str, Vec<(&'a str, Range<usize>)>>,
-    from: &'a str,
-    to: &str,
-) -> Option<Vec<&'a str>> {
-    let mut seen = BTreeSet::from([from]);
-    let mut open = vec![vec![from]];
-    while let Some(way) = open.pop() {
-        let at = *way.last()?;
-        if at == to {
-            return Some(way);
-        }
-        for (next, _) in needs.get(at).into_iter().flatten().filter(|(next, _)| seen.insert(next)) {
-            open.push([way.as_slice(), &[*next]].concat());
-        }
-    }
-    None
+/// A dependency cycle among the components.
+fn circle(components: &[(&Key<'_>, &DeTable<'_>)]) -> Option<Mistake> {
+    let all: Vec<(&str, _)> =
+        components.iter().map(|(key, table)| (key.get_ref().as_ref(), texts(table.get("needs")))).collect();
+    let mut way = by_need(&all, |(name, _)| name, |(_, needs)| needs.iter().map(|(need, _)| *need)).err()?;
+    way.push(*way.first()?);
+    let (_, needs) = all.iter().find(|(name, _)| *name == way[0])?;
+    let (_, span) = needs.iter().find(|(need, _)| *need == way[1])?;
+    Some(Mistake::at(span.clone(), format!("components wait for each other: {}", way.join(" → "))))
 }

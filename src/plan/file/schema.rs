@@ -45,6 +45,9 @@ fn name(text: &str) -> Result<(), String> {
 
 fn path(text: &str) -> Result<(), String> {
     match text {
+        _ if text.starts_with(['~', '$']) => {
+            Err("a plan is for any user and machine, so it has no `~` or `$HOME`; write out the path".into())
+        }
         _ if !text.starts_with('/') => Err("it does not begin with a slash".into()),
         _ if text.contains('\0') || text.split('/').any(|name| name == "..") => {
             Err("it contains `..`".into())

@@ -58,7 +58,8 @@ impl Engine<'_> {
             },
             Condition::Tcp(address) => render(address, &values).and_then(|at| listens(&at)),
             Condition::File(file) => {
-                render(file, &values).and_then(|file| match Path::new(&file).try_exists() {
+                let home = self.context.services.home();
+                render(file, &values).and_then(|file| match home.typed(Path::new(&file)).try_exists() {
                     Ok(true) => Ok(()),
                     Ok(false) => Err(Unmet::False(format!("there is no {file}"))),
                     Err(error) => Err(Unmet::Unknown(format!("{file}: {error}"))),

@@ -1,7 +1,7 @@
 //! Runs the programs of steps, with their arguments and environment, and removes secrets from the output.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::Path;
 use std::time::Duration;
 
 use serde_json::Value;
@@ -55,7 +55,7 @@ pub fn prepare(
     let (variables, secrets) = variables(program, scope, values, path, services)?;
     invocation.environment.variables.extend(variables);
     if let Some(directory) = &program.directory {
-        invocation.environment.directory = Some(PathBuf::from(fill(directory)?));
+        invocation.environment.directory = Some(services.home().typed(Path::new(&fill(directory)?)));
     }
     if let Some(user) = &program.user {
         let group = program.group.as_ref().map(fill).transpose()?;

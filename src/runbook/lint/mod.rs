@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::runbook::model::{Action, Executable, OnTimeout, Runbook, Step, Wait};
 use crate::runbook::order::order;
 use crate::runbook::read;
-use crate::schema::mistake::{Mistake, in_order};
+use crate::schema::mistake::{MISTAKES_MAX, Mistake, in_order};
 
 /// External names that a runbook can refer to.
 #[derive(Clone, Debug, Default)]
@@ -59,7 +59,13 @@ fn links(runbook: &Runbook, steps: &[&Step]) -> Vec<Mistake> {
     let handlers = runbook.handler_ids();
     let mut findings = Vec::new();
     for step in steps {
+        if findings.len() > MISTAKES_MAX {
+            break;
+        }
         for need in &step.needs {
+            if findings.len() > MISTAKES_MAX {
+                break;
+            }
             let found = steps.iter().find(|other| other.id == need.name);
             let message = match found {
                 None => format!("step {} needs {}, which does not exist", step.id, need.name),
@@ -218,15 +224,15 @@ fn misplaced_templates(step: &Step, what: &Executable) -> Option<Mistake> {
 fn nested(runbook: &Runbook, context: &Context) -> Vec<Mistake> {
     const DEPTH_MAX: usize = 8;
     let mut findings = Vec::new();
+    let others =
+        if runbook.nested().is_empty() { BTreeMap::new() } else { read::read_all(&context.runbooks) };
     for nested in runbook.nested() {
-        let known = context.runbooks.get(&nested.name);
-        let Some(text) = known else {
+        let Some(inner) = others.get(&nested.name) else {
             let text = format!("there is no runbook {}", nested.name);
             let names = context.runbooks.keys().cloned();
             findings.push(Mistake::at(nested.span.clone(), text).suggest(&nested.name, names));
             continue;
         };
-        let (inner, _) = read::read(&nested.name, text);
         for input in &nested.inputs {
             if !inner.inputs.iter().any(|known| known.name == input.name) {
                 let text = format!("runbook {} has no input {}", nested.name, input.name);
@@ -250,11 +256,11 @@ fn nested(runbook: &Runbook, context: &Context) -> Vec<Mistake> {
                 break;
             }
             for next in inner.nested() {
-                let text = context.runbooks.get(&next.name);
-                if let Some(text) =
-                    text.filter(|_| seen.insert(next.name.clone()) || next.name == runbook.name)
+                if let Some(other) = others
+                    .get(&next.name)
+                    .filter(|_| seen.insert(next.name.clone()) || next.name == runbook.name)
                 {
-                    open.push((read::read(&next.name, text).0, depth + 1));
+                    open.push((other, depth + 1));
                 }
             }
         }

@@ -8,7 +8,7 @@ use crate::runbook::model::{
     Action, Condition, Drill, Executable, HttpCall, Named, Program, Runbook, Setting, Step, Wait,
 };
 use crate::runbook::order::order;
-use crate::schema::mistake::Mistake;
+use crate::schema::mistake::{MISTAKES_MAX, Mistake};
 
 const RUN_FIELDS: [&str; 7] = ["id", "runbook", "mode", "operator", "host", "started", "phase"];
 const STEP_FIELDS: [&str; 8] = ["output", "state", "done", "failed", "skipped", "error", "status", "by"];
@@ -125,11 +125,11 @@ impl Known<'_> {
             Err(error) => return findings.push(Mistake::at(source.span(), error)),
         };
         for reference in references {
-            findings.extend(
-                self.fault(&reference).map(|(message, typed, names)| {
-                    Mistake::at(source.span(), message).suggest(&typed, names)
-                }),
-            );
+            if findings.len() <= MISTAKES_MAX
+                && let Some((message, typed, names)) = self.fault(&reference)
+            {
+                findings.push(Mistake::at(source.span(), message).suggest(&typed, names));
+            }
             used.insert(reference);
         }
     }

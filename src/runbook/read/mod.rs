@@ -22,6 +22,8 @@ use crate::schema::values::integer;
 
 /// Maximum size of a runbook file, in bytes.
 pub const FILE_MAX_BYTES: u64 = 1 << 20;
+/// The most steps of one runbook, with those inside `parallel` steps.
+const STEPS_MAX: usize = 1000;
 
 /// Parses every runbook in `texts`, keyed by name, ignoring mistakes.
 pub fn read_all(texts: &BTreeMap<String, String>) -> BTreeMap<String, Runbook> {
@@ -51,6 +53,11 @@ pub fn read(name: &str, source: &str) -> (Runbook, Vec<Mistake>) {
         runbook.secrets.extend(secret(key, value, &mut mistakes));
     }
     runbook.steps = step::steps(&file, Phase::Activation, 0, &mut mistakes);
+    let too_many = runbook.all_steps().get(STEPS_MAX).map(|step| step.span.clone());
+    if let Some(span) = too_many {
+        mistakes = vec![Mistake::at(span, format!("a runbook has at most {STEPS_MAX} steps"))];
+        runbook.steps.clear();
+    }
     if listed(file.get("step")).is_empty() {
         mistakes.push(Mistake::at(0..0, "the runbook has no steps").expected("at least one [[step]]"));
     }

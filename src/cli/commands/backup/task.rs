@@ -1,7 +1,7 @@
 //! Turns arguments and configuration into the backups to run.
 
 use std::ffi::{OsStr, OsString};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use crate::backup::catalogue::Leniency;
 use crate::backup::options::{BackupOptions, Source};
@@ -12,17 +12,14 @@ use crate::cli::commands::backup::Args;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::settings::model::{Job, JobSettings};
-use crate::filter::FilterOptions;
+use crate::filter::{FilterOptions, read_exclude_file};
 use crate::repo::attachment::Contributor;
 use crate::schema::mistake::nearest;
 use crate::store::place::{self, Place};
 use crate::sys::clock::SystemClock;
-use crate::sys::file::read_bounded;
 use crate::system::capture::Options;
 use crate::system::capture::contribute::SystemContributor;
 use crate::text::escape;
-
-const EXCLUDE_FILE_MAX_BYTES: u64 = 16 << 20;
 
 /// One backup to run: its job and its options.
 pub struct Task<'a> {
@@ -142,7 +139,7 @@ fn options(
     let level = reading.compression.or(settings.and_then(|job| job.compression)).or(defaults.compression);
     Ok(BackupOptions {
         source,
-        filter: FilterOptions { own: own_directories(context, settings), ..filter(args, settings)? },
+        filter: filter(args, context, settings)?,
         host,
         user: context.environment.get("USER").map(|user| user.to_string_lossy().into_owned()),
         job: job.map(|(name, _)| name.to_owned()),
@@ -174,7 +171,7 @@ fn own_directories(context: &Context, job: Option<&JobSettings>) -> Vec<PathBuf>
     places.collect()
 }
 
-fn filter(args: &Args, settings: Option<&JobSettings>) -> Result<FilterOptions, Failure> {
+fn filter(args: &Args, context: &Context, settings: Option<&JobSettings>) -> Result<FilterOptions, Failure> {
     let excludes = &args.excludes;
     let default = JobSettings::default();
     let job = settings.unwrap_or(&default);
@@ -187,7 +184,9 @@ fn filter(args: &Args, settings: Option<&JobSettings>) -> Result<FilterOptions, 
     let joined = |first: &[String], second: Vec<String>| first.iter().cloned().chain(second).collect();
     let mut exclude_files = Vec::new();
     for path in job.exclude_files.iter().chain(&excludes.exclude_file) {
-        exclude_files.push((path.clone(), read_text(path)?));
+        let read = read_exclude_file(path);
+        exclude_files
+            .push(read.map_err(|error| Failure::of(ErrorKind::Usage, &error).context("the exclude file"))?);
     }
     Ok(FilterOptions {
         exclude: joined(&job.exclude, excludes.exclude.clone()),
@@ -195,20 +194,14 @@ fn filter(args: &Args, settings: Option<&JobSettings>) -> Result<FilterOptions, 
         exclude_files,
         exclude_caches: excludes.exclude_caches || job.exclude_caches.unwrap_or(false),
         exclude_if_present: joined(&job.exclude_if_present, texts(&excludes.exclude_if_present)?),
-        larger_than: excludes.exclude_larger_than.or(job.exclude_larger_than),
+        larger_than: excludes.exclude_larger_than.or(job.exclude_larger_than).filter(|limit| *limit > 0),
         nodump: excludes.nodump || job.nodump.unwrap_or(false),
         xattr_names: joined(&job.exclude_xattrs, texts(&excludes.exclude_xattr)?),
         one_file_system: excludes.one_file_system || job.one_file_system.unwrap_or(false),
         ignore_files: true,
-        own: Vec::new(),
+        own: own_directories(context, settings),
+        home: context.environment.home(),
     })
-}
-
-fn read_text(path: &Path) -> Result<String, Failure> {
-    let bytes = read_bounded(path, EXCLUDE_FILE_MAX_BYTES)
-        .map_err(|error| Failure::of(ErrorKind::Usage, &error).context("the exclude file"))?;
-    String::from_utf8(bytes)
-        .map_err(|_| Failure::usage(format!("the exclude file {} is not UTF-8 text", escape::path(path))))
 }
 
 /// Adds the system's state to a backup, if requested.

@@ -4,6 +4,7 @@ use std::path::Path;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
+use crate::base::saved;
 use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
 use crate::cli::asking::answer;
@@ -12,14 +13,14 @@ use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
 use crate::cli::kits::{Archive, FILE_MAX_BYTES, PASSPHRASE, Sharing};
 use crate::cli::opening::{prompts, read_passphrase};
-use crate::cli::secrets::{PassphraseSource, ask_new, decode_line};
+use crate::cli::secrets::{PassphraseSource, ask_new};
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::crypto::shares::{ShareError, TypedShare, combine, generate_shares};
 use crate::repo::certificate::ANY_HOST;
 use crate::repo::open::Repository;
 use crate::repo::slots::{NewSlot, create_slot, list_slots, remove_slot};
 use crate::sys::clock::SystemClock;
-use crate::sys::file::read_bounded;
+use crate::sys::file::read_text;
 
 /// The number of letters and digits in a share.
 const SHARE_LEN: usize = 48;
@@ -72,7 +73,7 @@ impl KitKey {
                 passphrase: before
                     .passphrase
                     .as_deref()
-                    .and_then(decode_line)
+                    .and_then(|bytes| saved::secret(bytes).ok())
                     .or(typed.filter(|_| repository.keyring().origin() == before.manifest.slot)),
                 is_inside: before.passphrase.is_some(),
                 sharing: before.manifest.sharing,
@@ -138,8 +139,8 @@ pub fn of_kit(
     context: &Context,
 ) -> Result<SecretText, Failure> {
     if let Some(file) = &args.file {
-        let text = read_bounded(file, FILE_MAX_BYTES)?;
-        return combine(&shares_in(&String::from_utf8_lossy(&text))?).map_err(refused);
+        let text = SecretText::new(read_text(file, FILE_MAX_BYTES)?);
+        return combine(&shares_in(text.expose())?).map_err(refused);
     }
     let inside = Some(dir.join(PASSPHRASE)).filter(|path| path.exists());
     let source = PassphraseSource::of_flags(&context.global)
@@ -160,7 +161,7 @@ pub fn of_kit(
 
 /// Parses a file of shares. Each starts on a new line and may wrap onto the next, as on the printed page.
 fn shares_in(text: &str) -> Result<Vec<TypedShare>, Failure> {
-    let mut lines = text.lines().zip(1..).filter(|(line, _)| !line.trim().is_empty());
+    let mut lines = saved::entries(text).map(|(number, line)| (line, number));
     let mut shares = Vec::new();
     while let Some((line, number)) = lines.next() {
         let share = TypedShare::parse(line)

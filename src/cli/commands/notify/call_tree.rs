@@ -50,7 +50,8 @@ pub fn run(args: &CallTreeArgs, context: &Context) -> CommandResult {
         event.is_drill = true;
         let to = [contact.clone()];
         let id = notifier.send(event, Action::Trigger, &to, None)?;
-        context.output.note(&escape::text(&format!("{contact}: lifeboat notify ack {id} --by {contact}")));
+        let word = escape::shell(&contact);
+        context.output.note(&escape::text(&format!("{contact}: lifeboat notify ack {id} --by {word}")));
         events.push((contact, id));
     }
     let begun = Instant::now();

@@ -145,7 +145,7 @@ fn list(args: &OutboxArgs, context: &Context, notifier: &Notifier<'_>) -> Comman
             one.channel,
             zone.show(one.since.seconds),
             one.why,
-            one.channel
+            escape::shell(&one.channel)
         )));
     }
     damaged.iter().for_each(|one| context.output.warning(one));

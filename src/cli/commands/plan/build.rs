@@ -15,11 +15,12 @@ use crate::plan::apply::record::history;
 use crate::plan::artefact::{Plan, Step};
 use crate::plan::build::{Context as BuildContext, build, hash};
 use crate::plan::explain::{cold, estimate, judgements};
-use crate::plan::file::check::check;
+use crate::plan::file::check::{check, warnings};
 use crate::plan::file::model::PlanFile;
 use crate::plan::saved;
+use crate::schema::mistake;
 use crate::sys::clock::SystemClock;
-use crate::sys::file::read_bounded;
+use crate::sys::file::read_text;
 use crate::text::{escape, format};
 
 const FILE_MAX_BYTES: u64 = 4 << 20;
@@ -104,17 +105,18 @@ fn made(source: &str, file: &PlanFile, context: &Context) -> Result<Plan, Failur
 }
 
 pub fn read(path: &Path, context: &Context) -> Result<(String, PlanFile), Failure> {
-    let bytes = read_bounded(path, FILE_MAX_BYTES).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
+    let source = read_text(path, FILE_MAX_BYTES).map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
     let shown = escape::path(path);
-    let source =
-        String::from_utf8(bytes).map_err(|_| Failure::usage(format!("{shown} is not UTF-8 text")))?;
     let mistakes = match check(&source) {
-        Ok(file) => return Ok((source, file)),
+        Ok(file) => {
+            warnings(&source).iter().for_each(|warning| context.output.warning(&warning.in_a_line(path)));
+            return Ok((source, file));
+        }
         Err(mistakes) => mistakes,
     };
     let told: Vec<String> =
         mistakes.iter().map(|mistake| mistake.for_people(path, context.output.style)).collect();
-    let count = format::counted(mistakes.len() as u64, "mistake", "mistakes");
+    let count = mistake::count(&mistakes);
     Err(Failure::usage(format!("the plan file {shown} has {count}\n{}", told.concat().trim_end())))
 }
 

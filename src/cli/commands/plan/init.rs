@@ -15,6 +15,7 @@ use crate::repo::choose::host_of;
 use crate::repo::choose::name::{Base, SnapshotName};
 use crate::repo::layout;
 use crate::sys::file::create_private;
+use crate::sys::quote;
 use crate::text::escape;
 
 pub fn run(args: &InitArgs, context: &Context) -> CommandResult {
@@ -51,7 +52,7 @@ pub fn run(args: &InitArgs, context: &Context) -> CommandResult {
     let text = write(&origin);
     let Some(path) = &args.output else { return context.output.text(&text) };
     create_private(path, text.as_bytes())?;
-    let path = escape::path(path);
-    context.output.note(&format!("wrote {path}; edit it, then run: lifeboat plan build {path}"));
+    let (path, word) = (escape::path(path), quote::printed(path));
+    context.output.note(&format!("wrote {path}; edit it, then run: lifeboat plan build {word}"));
     Ok(Outcome::Done)
 }

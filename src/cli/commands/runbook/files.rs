@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
+use crate::base::saved;
 use crate::base::time::Clock as _;
 use crate::cli::commands::runbook::library::{DirArgs, NamesArgs, dir};
 use crate::cli::context::Context;
@@ -145,7 +146,7 @@ fn fetch_one(
     }
     let path = dir.join(format!("{name}.toml"));
     let present = std::fs::read(&path).ok();
-    let is_new = present.as_deref() != Some(found.published.text.as_bytes());
+    let is_new = !present.as_ref().is_some_and(|own| saved::is_same(own, found.published.text.as_bytes()));
     if present.is_some() && is_new && !args.force {
         return Err(Failure::new(ErrorKind::Usage, format!("{} exists and differs", escape::path(&path)))
             .hint("--force replaces it"));

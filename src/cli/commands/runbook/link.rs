@@ -30,7 +30,7 @@ pub struct LinkArgs {
           value_parser = crate::cli::values::parse_duration)]
     pub within: std::time::Duration,
     /// The URL of the server (default: that of the running server)
-    #[arg(long, value_name = "URL", value_parser = parse_base_url)]
+    #[arg(long, value_name = "BASE_URL", value_parser = parse_base_url)]
     pub public_url: Option<String>,
 }
 
@@ -40,7 +40,7 @@ pub struct ServeArgs {
     #[arg(long, value_name = "ADDRESS", default_value = "127.0.0.1:8390")]
     pub listen: SocketAddr,
     /// The URL by which people reach the server, for links in messages
-    #[arg(long, value_name = "URL", value_parser = parse_base_url)]
+    #[arg(long, value_name = "BASE_URL", value_parser = parse_base_url)]
     pub public_url: Option<String>,
     /// Allow other addresses than loopback, because a TLS proxy stands in front
     #[arg(long, requires = "public_url")]

@@ -30,6 +30,7 @@ use crate::runbook::state::RunState;
 use crate::sys::clock::SystemClock;
 use crate::sys::command::Invocation;
 use crate::sys::file::{absolute, read_bounded};
+use crate::sys::home::Home;
 use crate::text::escape::shell;
 
 /// How long to try delivering a message before leaving it to other processes.
@@ -420,5 +421,9 @@ impl Services for CliServices {
 
     fn secret(&self, source: &SecretSource) -> Result<SecretText, String> {
         self.secrets.read(source)
+    }
+
+    fn home(&self) -> Home {
+        self.secrets.home.clone()
     }
 }

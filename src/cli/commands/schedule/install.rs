@@ -117,7 +117,8 @@ impl Place {
     }
 
     pub fn files(&self, task: &Task, context: &Context) -> Result<Vec<(String, String)>, Failure> {
-        Ok(task.files(self.scheduler, &self.installation(task, context)?))
+        let files = task.files(self.scheduler, &self.installation(task, context)?);
+        files.map_err(|unfit| Failure::usage(unfit.to_string()).hint("rename it, or name a link to it"))
     }
 
     fn installation(&self, task: &Task, context: &Context) -> Result<Installation, Failure> {

@@ -8,6 +8,7 @@ use crate::cli::asking::answer;
 use crate::cli::commands::setup::{Args, bucket};
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
+use crate::cli::secrets;
 use crate::cli::secrets::TRIES;
 use crate::cli::settings::HOOK_FILE;
 use crate::cli::settings::model::Settings;
@@ -263,9 +264,11 @@ pub fn refuse_changes(args: &Args, path: &Path, context: &Context) -> Result<(),
         whom == "nobody" && settings.channel.is_empty()
             || replacement_hook(args, settings).is_some()
             || settings.contact.values().any(|contact| contact.email.as_ref() == Some(whom))
-            || std::fs::read_to_string(path.with_file_name(HOOK_FILE)).is_ok_and(|url| url.trim() == whom)
+            || secrets::read_file(&path.with_file_name(HOOK_FILE), "secret")
+                .is_ok_and(|url| url.expose().trim() == whom)
     };
-    let has_server = |server: &String| std::fs::read_to_string(path).is_ok_and(|text| text.contains(server));
+    let has_server =
+        |server: &String| crate::cli::settings::read(path).is_ok_and(|text| text.contains(server));
     let runs = |when: &String| when == NEVER || jobs().any(|job| job.schedule.as_ref() == Some(when));
     let options = [
         ("PATH", sources.iter().all(|source| jobs().any(|job| job.sources.contains(source)))),
@@ -300,7 +303,7 @@ fn address(typed: &str, context: &Context) -> Result<String, Failure> {
     if typed.is_empty() {
         return Err(Failure::usage("a place to back up to is needed").hint("name it with --repo"));
     }
-    let url = context.expand_home(typed.to_owned());
+    let url = context.address(typed);
     Ok(check_url(&url)?.map_or(url, |directory| absolute(directory).to_string_lossy().into_owned()))
 }
 
@@ -312,12 +315,9 @@ fn usual_sources(context: &Context) -> String {
 
 /// The sources as absolute paths; each must exist.
 fn checked(sources: &[PathBuf], context: &Context) -> Result<Vec<PathBuf>, Failure> {
-    let home = context.environment.path("HOME");
+    let home = context.environment.home();
     let whole = |path: &PathBuf| {
-        let path = match (path.strip_prefix("~"), &home) {
-            (Ok(below), Some(home)) => home.join(below),
-            _ => path.clone(),
-        };
+        let path = home.typed(path);
         match path.symlink_metadata() {
             Ok(_) => Ok(absolute(path)),
             Err(error) => Err(Failure::usage(format!("cannot back up {}: {error}", escape::path(&path)))),

@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use crate::base::role::Role;
+use crate::base::saved;
 use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
 use crate::cli::choosing::own_host;
@@ -131,8 +132,8 @@ fn leave_kit(repository: &RepositorySettings, identity: &Path, context: &Context
 
 /// The public key of the identity in `path`; for an SSH key, the path of its `.pub` file.
 pub fn recipient(path: &Path) -> Result<String, Failure> {
-    let text = read_bounded(path, IDENTITY_MAX_BYTES)?;
-    let text = SecretText::new(String::from_utf8_lossy(&text).trim().to_owned());
+    let text = SecretText::new(saved::text(&read_bounded(path, IDENTITY_MAX_BYTES)?).unwrap_or_default());
+    let text = SecretText::new(saved::entries(text.expose()).next().unwrap_or_default().1.to_owned());
     let beside = || format!("{}.pub", path.display());
     Ok(Identity::parse(&text).map_or_else(|_| beside(), |identity| identity.to_recipient().to_string()))
 }

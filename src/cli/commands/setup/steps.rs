@@ -89,7 +89,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
         }
         add("schedule the backups".into(), Work::Schedule);
     }
-    let text = context.global.config.as_ref().and_then(|path| std::fs::read_to_string(path).ok());
+    let text = context.global.config.as_ref().and_then(|path| crate::cli::settings::read(path).ok());
     let has_operator = text.is_some_and(|text| text.starts_with(MARK))
         && (settings.channel.contains_key("operator") || settings.contact.contains_key("operator"));
     if answers.map_or(has_operator && is_untested, Answers::has_recipients) {

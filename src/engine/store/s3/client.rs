@@ -29,7 +29,7 @@ use crate::base::secret::SecretText;
 use crate::store::error::StoreError;
 use crate::store::s3::answers::Bounds;
 use crate::store::s3::options::S3Options;
-use crate::sys::file::read_bounded;
+use crate::sys::file::read_pem;
 
 const BUNDLE_MAX_BYTES: u64 = 4 << 20;
 /// The region for signing requests if a self-hosted server names none.
@@ -132,7 +132,7 @@ fn http_client(options: &S3Options, location: &str) -> Result<SharedHttpClient, 
         let wrong = |why: &dyn std::fmt::Display| {
             unsupported(format!("the certificates in {}: {why}", path.display()))
         };
-        let pem = read_bounded(path, BUNDLE_MAX_BYTES).map_err(|error| wrong(&error))?;
+        let pem = read_pem(path, BUNDLE_MAX_BYTES).map_err(|error| wrong(&error))?;
         check_bundle(&pem).map_err(|why| wrong(&why))?;
         trusted = trusted.with_pem_certificate(pem);
     }

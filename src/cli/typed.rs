@@ -1,0 +1,87 @@
+//! What happens to every value on the command line, whichever command it belongs to.
+//!
+//! Paths get their home directory, and values that nobody means get a warning. Both are done to the whole
+//! parser, so that a new option cannot be forgotten.
+
+use std::any::TypeId;
+use std::collections::BTreeSet;
+use std::ffi::OsString;
+use std::path::{Path, PathBuf};
+
+use clap::builder::{OsStringValueParser, PathBufValueParser, StringValueParser, TypedValueParser as _};
+use clap::parser::ValueSource;
+use clap::{Arg, ArgMatches, Command};
+
+use crate::cli::environment::Environment;
+use crate::cli::values::{DiffSide, SnapshotPath, parse_diff_side, parse_secret, parse_snapshot_path};
+use crate::filter::at_home;
+use crate::schema::doubts;
+use crate::sys::home::Home;
+
+/// Makes every argument that holds a path understand `~` and `$HOME`.
+pub fn with_home(command: Command, home: &Home) -> Command {
+    command.mut_args(|arg| expanding(arg, home.clone())).mut_subcommands(|below| with_home(below, home))
+}
+
+/// A path is known by its type; in a text, by the name that the help gives to the value.
+fn expanding(arg: Arg, home: Home) -> Arg {
+    let kind = arg.get_value_parser().type_id();
+    let name = arg.get_value_names().and_then(<[_]>::first).map(ToString::to_string).unwrap_or_default();
+    let (bytes, text) = (OsStringValueParser::new(), StringValueParser::new());
+    let below = |home: &Home, path: Option<PathBuf>| path.map(|path| home.typed(&path));
+    let inside = move |home: &Home, it: SnapshotPath| SnapshotPath { path: below(home, it.path), ..it };
+    match name.as_str() {
+        _ if kind == TypeId::of::<PathBuf>() => {
+            arg.value_parser(PathBufValueParser::new().map(move |path| home.typed(&path)))
+        }
+        _ if kind == TypeId::of::<SnapshotPath>() => {
+            arg.value_parser(bytes.try_map(parse_snapshot_path).map(move |it| inside(&home, it)))
+        }
+        _ if kind == TypeId::of::<DiffSide>() => {
+            arg.value_parser(bytes.try_map(parse_diff_side).map(move |side| match side {
+                DiffSide::Snapshot(it) => DiffSide::Snapshot(inside(&home, it)),
+                DiffSide::Live(path) => DiffSide::Live(below(&home, path)),
+            }))
+        }
+        "NAME=FILE" => {
+            let secret = text.try_map(|text| parse_secret(&text));
+            arg.value_parser(secret.map(move |(name, file)| (name, home.typed(&file))))
+        }
+        "JOB|PATH" if kind == TypeId::of::<OsString>() => {
+            arg.value_parser(bytes.map(move |path| home.typed(path.as_ref()).into_os_string()))
+        }
+        _ if kind != TypeId::of::<String>() => arg,
+        "PATTERN" => arg.value_parser(text.map(move |pattern| at_home(&pattern, &home).unwrap_or(pattern))),
+        "URL" | "PLACE" | "KEY|FILE" | "JOB|HOST|PLAN" | "DRILL" => {
+            arg.value_parser(text.map(move |word| home.address(&word, Path::new(""))))
+        }
+        _ => arg,
+    }
+}
+
+/// Warnings about the values of options.
+pub fn doubts_of_options(matches: &ArgMatches) -> BTreeSet<String> {
+    let mut found = matches.subcommand().map(|(_, below)| doubts_of_options(below)).unwrap_or_default();
+    let ids = matches.ids().map(clap::Id::as_str);
+    for id in ids.filter(|id| matches.value_source(id) == Some(ValueSource::CommandLine)) {
+        let option = format!("--{}", id.replace('_', "-"));
+        let typed = matches.try_get_raw(id).ok().flatten().into_iter().flatten();
+        let of_values = typed.filter_map(|value| doubts::of_value(&option, value.to_str()?));
+        found.extend(of_values.map(|doubt| format!("{option}: {doubt}")));
+        let paths = matches.try_get_many::<PathBuf>(id).ok().flatten().into_iter().flatten();
+        let repo = matches.try_get_one::<String>(id).ok().flatten().filter(|_| id == "repo");
+        let paths = paths.filter_map(|path| path.to_str()).chain(repo.map(String::as_str));
+        found.extend(paths.filter_map(doubts::of_path));
+    }
+    found
+}
+
+/// Warnings about the variables that name a place to write to.
+pub fn doubts_of_variables(environment: &Environment) -> Vec<String> {
+    let doubt = |name: &str| {
+        let path = environment.path(name)?;
+        let path = path.to_str()?;
+        Some(format!("{name}: {}", doubts::of_path(path).or_else(|| doubts::of_value("--repo", path))?))
+    };
+    ["LIFEBOAT_REPO", "LIFEBOAT_CACHE_DIR", "LIFEBOAT_STATE_DIR"].into_iter().filter_map(doubt).collect()
+}

@@ -1,0 +1,117 @@
+//! Patterns that are valid, but hardly mean what they say, such as two in a line, or `./` in front.
+//!
+//! Any of them could be a file's real name, so they keep their meaning and get a warning. A backslash before
+//! the odd character says that it is meant.
+
+use std::fmt;
+use std::path::{Path, PathBuf};
+
+use crate::filter::pattern::Rule;
+use crate::sys::error::show_path;
+use crate::sys::home::placeholder;
+
+/// The most patterns of one backup, or of one ignore file, that are questioned.
+pub(super) const DOUBTS_MAX: usize = 20;
+
+/// A pattern that will hardly match.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Doubt {
+    /// As the user wrote it.
+    pub pattern: String,
+    /// `exclude`, `iexclude`, or `FILE:LINE`.
+    origin: String,
+    why: &'static str,
+}
+
+impl fmt::Display for Doubt {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let pattern = show_path(self.pattern.as_bytes());
+        write!(f, "the pattern `{pattern}` ({}) will hardly match: {}", self.origin, self.why)
+    }
+}
+
+/// Why `pattern` will hardly match anywhere.
+pub fn doubt(pattern: &str) -> Option<&'static str> {
+    let mut chars = pattern.strip_prefix('!').unwrap_or(pattern).chars();
+    // What is escaped, or in a class, is meant.
+    let mut bare = String::new();
+    while let Some(c) = chars.next() {
+        match c {
+            '\\' if chars.next().is_some_and(char::is_alphanumeric) => {
+                return Some("a backslash does not separate names; write /");
+            }
+            '\\' => bare.push('x'),
+            '[' if chars.clone().any(|c| c == ']') => bare.extend(chars.find(|c| *c == ']')),
+            c => bare.push(c),
+        }
+    }
+    let has = |parts: &[&str]| parts.iter().any(|part| bare.contains(part));
+    let is_quoted = |quote: char| bare.starts_with(quote) && bare[1..].trim_end_matches(',').ends_with(quote);
+    Some(match () {
+        () if bare.split('/').any(|name| name == "." || name == "..") => "no path has `.` or `..` in it",
+        () if placeholder(&bare).is_some() => "`~` and variables are not replaced here; write out the path",
+        () if has(&[" # ", "\t#", "  #"]) || bare.contains('*') && has(&[" #"]) => {
+            "a comment needs a line of its own"
+        }
+        () if is_quoted('"') || is_quoted('\'') => "the quotes are taken as part of the name",
+        () if bare.split_once('{').is_some_and(|(_, rest)| rest.contains(',') && rest.contains('}')) => {
+            "braces are not expanded; write one pattern for each choice"
+        }
+        () if has(&[", ", ",*", ";*", "; ", " *.", "|*", "\t", "\n"]) || bare.ends_with([',', ';']) => {
+            "it is taken as one name; write each pattern on its own"
+        }
+        () if bare != bare.trim_matches([' ', '\u{a0}']) => "the spaces around it are part of the name",
+        () if bare.starts_with("- ") || bare.starts_with("+ ") => "`- ` and `+ ` are rsync's syntax",
+        () => return None,
+    })
+}
+
+/// The doubts about those of `rules` that have matched nothing. A job's own patterns are also held against
+/// `sources`, if there are any; exclude files are often shared between jobs.
+pub(super) fn among(rules: &[Rule], sources: &[PathBuf]) -> Vec<Doubt> {
+    let real = sources.iter().filter_map(|source| source.canonicalize().ok());
+    let sources: Vec<PathBuf> = real.chain(sources.iter().cloned()).collect();
+    let judge = |spellings: &[Rule]| {
+        let rule = spellings.first().filter(|rule| !rule.has_matched())?;
+        let is_outside = || {
+            let is_own = rule.origin.line.is_none() && !sources.is_empty();
+            is_own && spellings.iter().all(|rule| is_outside(rule, &sources))
+        };
+        let why = spellings.iter().map(|rule| doubt(&rule.spelling)).min()?;
+        let outside =
+            "a leading slash means the top of the file system, and this lies in none of the sources";
+        let why = why.or_else(|| is_outside().then_some(outside))?;
+        Some(Doubt { pattern: rule.text.to_string(), origin: rule.origin.to_string(), why })
+    };
+    rules.chunk_by(|one, other| one.text == other.text).filter_map(judge).take(DOUBTS_MAX).collect()
+}
+
+/// True if `rule` is tied to a place that is neither in a source nor on the way to one.
+fn is_outside(rule: &Rule, sources: &[PathBuf]) -> bool {
+    let pattern = rule.spelling.strip_prefix('!').unwrap_or(&rule.spelling);
+    let fixed = Path::new(pattern)
+        .iter()
+        .take_while(|name| !name.as_encoded_bytes().iter().any(|byte| b"*?[\\".contains(byte)));
+    let fixed: PathBuf = fixed.collect();
+    let meets = |source: &PathBuf| fixed.starts_with(source) || source.starts_with(&fixed);
+    pattern.starts_with('/') && !rule.ignore_case && !sources.iter().any(meets)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::doubt;
+
+    #[test]
+    fn slips_are_questioned_and_usual_patterns_are_not() {
+        let slips =
+            ["./a", "*.key # c", "*.a, *.b", "*.a *.b", "\"*.a\"", "*.{a,b}", "a\\b", "$USER/a", "a "];
+        for pattern in slips {
+            assert!(doubt(pattern).is_some(), "{pattern}");
+        }
+        let usual =
+            ["*~", "~$*", "#*#", ".#*", "$RECYCLE.BIN/", "My Documents", "a\\, b", "a\\ ", "[, ]", "'"];
+        for pattern in usual.into_iter().chain(["*,v", "..*", "Icon\r", "!/a/**", "Track #1.mp3"]) {
+            assert_eq!(doubt(pattern), None, "{pattern}");
+        }
+    }
+}

@@ -1,0 +1,119 @@
+//! Paths as people type them: the one place where `~` and `$HOME` become a home directory.
+//!
+//! No shell expands them in a file, in a systemd unit, in quotes or after `--target=`. They count at the
+//! start of a path only. No other variable is expanded, because a scheduled run does not have it.
+
+use std::ffi::{OsStr, OsString};
+use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
+use std::path::{Path, PathBuf};
+
+use crate::sys::meta::owners::{Owners, account};
+use crate::sys::process;
+
+/// The user's home directory. By default, it is that of the user's account.
+#[derive(Clone, Debug, Default)]
+pub struct Home(Option<PathBuf>);
+
+impl Home {
+    /// `variable` is the value of `HOME`.
+    pub fn new(variable: Option<&OsStr>) -> Self {
+        Self(variable.map(PathBuf::from))
+    }
+
+    /// The directory that the first name of a path stands for, if it is `~`, `~USER`, `$HOME` or `${HOME}`.
+    pub fn named(&self, first: &str) -> Option<PathBuf> {
+        let of = |user: &str| account(user).filter(|it| !it.home.is_empty()).map(|it| PathBuf::from(it.home));
+        match first {
+            "~" | "$HOME" | "${HOME}" => {
+                self.0.clone().or_else(|| of(&Owners::new().user_name(process::own_ids().0)?))
+            }
+            _ => of(first.strip_prefix('~')?),
+        }
+    }
+
+    /// `path` with the home directory written out; `None` if it does not begin with one.
+    fn expand(&self, path: &Path) -> Option<PathBuf> {
+        let bytes = path.as_os_str().as_bytes();
+        let (first, rest) =
+            bytes.split_at(bytes.iter().position(|byte| *byte == b'/').unwrap_or(bytes.len()));
+        let home = self.named(str::from_utf8(first).ok()?)?;
+        let home = home.as_os_str().as_bytes();
+        let home = home.strip_suffix(b"/").filter(|_| !rest.is_empty()).unwrap_or(home);
+        // Joined as bytes, because a slash at the end means "follow the link".
+        Some(OsString::from_vec([home, rest].concat()).into())
+    }
+
+    /// The path that an option or a variable means. One that exists as written is left alone: it may hold
+    /// somebody's data.
+    pub fn typed(&self, path: &Path) -> PathBuf {
+        self.expand(path).filter(|_| path.symlink_metadata().is_err()).unwrap_or_else(|| path.to_owned())
+    }
+
+    /// The path that a setting means; a relative one starts at `base`. `~` is the home directory even if a
+    /// file has that name.
+    pub fn written(&self, path: &Path, base: &Path) -> PathBuf {
+        let literal = base.join(path);
+        let is_meant = |_: &PathBuf| path.starts_with("~") || literal.symlink_metadata().is_err();
+        self.expand(path).filter(is_meant).unwrap_or(literal)
+    }
+
+    /// Like [`written`](Self::written), for the address of a repository, which may be a URL.
+    pub fn address(&self, url: &str, base: &Path) -> String {
+        let path = (!url.contains("://")).then(|| self.written(Path::new(url), base));
+        // The home directory need not be UTF-8.
+        path.and_then(|path| path.into_os_string().into_string().ok()).unwrap_or_else(|| url.to_owned())
+    }
+}
+
+/// The first name in `path` that somebody expected to be replaced: `~`, `$USER`, `${user}` or `%APPDATA%`.
+pub fn placeholder(path: &str) -> Option<&str> {
+    let is_variable = |name: &str| {
+        name.starts_with(|c: char| c.is_ascii_uppercase())
+            && name.chars().all(|c| c.is_ascii_uppercase() || c.is_ascii_digit() || c == '_')
+    };
+    path.split('/').find(|name| {
+        *name == "~"
+            || name.contains("${")
+            || name.contains("$(")
+            || name.rsplit_once('$').is_some_and(|(_, variable)| is_variable(variable))
+            || name.strip_prefix('%').and_then(|name| name.strip_suffix('%')).is_some_and(is_variable)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+    use std::process::Command;
+
+    use super::{Home, placeholder};
+
+    #[test]
+    fn paths_are_expanded_as_a_shell_does() {
+        let home = Home::new(Some("/h/me".as_ref()));
+        for typed in ["~", "~/", "~/a/", "$HOME", "${HOME}/a", "~root/a", "~no-such-user/a", "a/~", "./~/a"] {
+            let mut shell = Command::new("sh");
+            let output = shell.args(["-c", &format!("printf %s {typed}")]).env("HOME", "/h/me").output();
+            let expected = String::from_utf8(output.unwrap().stdout).unwrap();
+            assert_eq!(home.typed(Path::new(typed)).to_str().unwrap(), expected, "{typed}");
+        }
+    }
+
+    #[test]
+    fn a_repository_in_a_directory_called_home_variable_stays_in_use() {
+        let (home, base) = (Home::new(Some("/h/me".as_ref())), tempfile::tempdir().unwrap());
+        assert_eq!(home.address("$HOME/repo", base.path()), "/h/me/repo");
+        std::fs::create_dir_all(base.path().join("$HOME/repo")).unwrap();
+        assert_eq!(Path::new(&home.address("$HOME/repo", base.path())), base.path().join("$HOME/repo"));
+        assert_eq!(home.address("s3://b/~", base.path()), "s3://b/~");
+    }
+
+    #[test]
+    fn variables_are_told_from_names_with_a_dollar() {
+        for path in ["/a/$USER/b", "/b/repo-$HOSTNAME", "${x}", "%APPDATA%/x", "/a/~/b", "/$(hostname)"] {
+            assert!(placeholder(path).is_some(), "{path}");
+        }
+        for path in ["/$RECYCLE.BIN", "~$*", "a~", "A$1.class", "5%", "c$"] {
+            assert_eq!(placeholder(path), None, "{path}");
+        }
+    }
+}
