@@ -2,16 +2,25 @@
 //!
 //! Whatever is written while the line is on the screen pushes it up, where it stays. So the process has one
 //! such line, and every message and prompt goes through [`aside`]. The cursor rests at the line's start:
-//! the terminal's echo of Ctrl-C then lands inside the line, and is erased with it.
+//! the terminal's echo of Ctrl-C then lands inside the line, and is erased with it. In place of the line,
+//! there may be an area of several; the cursor then rests below it, where people can type.
 
 use std::io::{self, IsTerminal as _, Write};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use unicode_width::UnicodeWidthStr as _;
+
 /// Erases from the cursor to the end of the line.
 const ERASE: &str = "\x1b[K";
 
-static SCREEN: Mutex<Screen> =
-    Mutex::new(Screen { owners: Vec::new(), issued: 0, writers: 0, is_drawn: false, is_inside_line: false });
+static SCREEN: Mutex<Screen> = Mutex::new(Screen {
+    owners: Vec::new(),
+    issued: 0,
+    writers: 0,
+    is_drawn: false,
+    rows_above: 0,
+    is_inside_line: false,
+});
 
 struct Screen {
     /// The numbers of the living `StatusLine`s; only the last is drawn.
@@ -20,6 +29,8 @@ struct Screen {
     /// How many calls of `aside` are running.
     writers: usize,
     is_drawn: bool,
+    /// The rows of a drawn area.
+    rows_above: usize,
     /// True if standard output has left the cursor in an unfinished line, which drawing would destroy.
     is_inside_line: bool,
 }
@@ -30,14 +41,46 @@ impl Screen {
         SCREEN.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Replaces the line; an empty `text` erases it.
+    fn may_draw(&self, owner: &StatusLine) -> bool {
+        self.owners.last() == Some(&owner.0) && self.writers == 0 && !self.is_inside_line
+    }
+
+    /// Replaces what is drawn by one line; an empty `text` erases it.
     fn show(&mut self, text: &str) {
+        if self.rows_above > 0 {
+            send(&format!("\r\x1b[{}A\x1b[J", std::mem::take(&mut self.rows_above)));
+        }
         if self.is_drawn || !text.is_empty() {
-            // There is nowhere to report a failed write to standard error.
-            let _ = io::stderr().write_all(format!("\r{text}{ERASE}\r").as_bytes());
+            send(&format!("\r{text}{ERASE}\r"));
         }
         self.is_drawn = !text.is_empty();
     }
+
+    /// Replaces what is drawn by as many of `lines` as fit on the terminal.
+    fn show_area(&mut self, lines: &[String], (columns, height): (usize, usize)) {
+        let (mut text, mut rows) = (String::new(), 0);
+        for line in lines {
+            let needed = line.width().div_ceil(columns).max(1);
+            if rows + needed + 2 > height {
+                break;
+            }
+            rows += needed;
+            // At the right edge, erasing would take the last character.
+            text += &format!("{line}{}\n", if line.width() == needed * columns { "" } else { ERASE });
+        }
+        if rows > 0 && rows == self.rows_above {
+            // The cursor is saved and restored, so that what is being typed stays.
+            return send(&format!("\x1b7\r\x1b[{rows}A{text}\x1b8"));
+        }
+        self.show("");
+        send(&text);
+        self.rows_above = rows;
+    }
+}
+
+fn send(text: &str) {
+    // There is nowhere to report a failed write to standard error.
+    let _ = io::stderr().write_all(text.as_bytes());
 }
 
 /// The right to draw the line on standard error, while no newer one lives. Dropping it erases the line.
@@ -56,16 +99,38 @@ impl StatusLine {
     /// `text` is narrower than the terminal, and has no control characters.
     pub fn draw(&self, text: &str) {
         let mut screen = Screen::lock();
-        if screen.owners.last() == Some(&self.0) && screen.writers == 0 && !screen.is_inside_line {
+        if screen.may_draw(self) {
             screen.show(text);
         }
+    }
+
+    /// Draws `lines`, which may wrap, on a terminal of `size` columns and rows.
+    pub fn draw_area(&self, lines: &[String], size: (usize, usize)) {
+        let mut screen = Screen::lock();
+        if screen.may_draw(self) {
+            screen.show_area(lines, size);
+        }
+    }
+
+    /// Erases the line for good.
+    pub fn close(&self) {
+        let mut screen = Screen::lock();
+        screen.owners.retain(|owner| *owner != self.0);
+        screen.show("");
     }
 }
 
 impl Drop for StatusLine {
     fn drop(&mut self) {
-        let mut screen = Screen::lock();
-        screen.owners.retain(|owner| *owner != self.0);
+        self.close();
+    }
+}
+
+/// Erases an area together with the `rows` that somebody has typed and entered below it.
+pub fn erase_typed(rows: usize) {
+    let mut screen = Screen::lock();
+    if screen.rows_above > 0 {
+        screen.rows_above += rows;
         screen.show("");
     }
 }
@@ -83,8 +148,7 @@ pub fn aside<T>(write: impl FnOnce() -> T) -> T {
 
 /// Writes `line` and a line feed to standard error.
 pub fn say(line: &str) {
-    // There is nowhere to report a failed write to standard error.
-    let _ = aside(|| io::stderr().write_all(format!("{line}\n").as_bytes()));
+    aside(|| send(&format!("{line}\n")));
 }
 
 /// Standard output, for results that are written while the line is drawn.

@@ -30,6 +30,13 @@ pub fn width_columns() -> Option<usize> {
         .or_else(|| of(rustix::termios::tcgetwinsize(io::stderr())))
 }
 
+/// Columns and rows of the terminal at standard error; 80 by 24 if they are unknown.
+pub fn stderr_size() -> (usize, usize) {
+    let size =
+        rustix::termios::tcgetwinsize(io::stderr()).ok().filter(|size| size.ws_col > 0 && size.ws_row > 0);
+    size.map_or((80, 24), |size| (size.ws_col.into(), size.ws_row.into()))
+}
+
 /// Prompts on the controlling terminal, bypassing the standard streams, and reads a line without echo. Ctrl-C
 /// returns an `Interrupted` error, and end of input an `UnexpectedEof` error.
 pub fn read_passphrase(prompt: &str) -> SysResult<SecretText> {

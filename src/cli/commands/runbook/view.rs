@@ -4,13 +4,13 @@
 //! every record is one plain line; with `--json` it is one document on standard output. The process that
 //! executes the run accepts answers at the terminal; a watching process only shows how to answer.
 
-use std::io::{BufRead as _, IsTerminal as _, Write as _};
+use std::io::{BufRead as _, IsTerminal as _};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use unicode_width::UnicodeWidthStr as _;
 
 use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::commands::runbook::services::commands_for;
@@ -22,11 +22,13 @@ use crate::runbook::runs::Runs;
 use crate::runbook::services::{OpenQuestion, Watcher};
 use crate::runbook::state::{Progress, RunState, between};
 use crate::sys::clock::SystemClock;
+use crate::sys::status_line::{self, StatusLine};
+use crate::sys::terminal;
 use crate::text::{escape, format};
 
 pub struct View {
     output: Output,
-    bar: Option<ProgressBar>,
+    bar: Option<StatusLine>,
     state: Mutex<RunState>,
     /// True if this process executes the run.
     is_own: bool,
@@ -49,15 +51,7 @@ impl View {
     }
 
     fn show(output: &Output, state: &RunState, is_own: bool, is_live: bool) -> Self {
-        let bar = is_live.then(|| {
-            let bar = ProgressBar::with_draw_target(None, ProgressDrawTarget::stderr());
-            // The template is a valid constant, so the fallback is never used.
-            bar.set_style(
-                ProgressStyle::with_template("{msg}").unwrap_or_else(|_| ProgressStyle::default_bar()),
-            );
-            bar.enable_steady_tick(Duration::from_millis(250));
-            bar
-        });
+        let bar = is_live.then(StatusLine::open);
         let view = Self { output: *output, bar, state: Mutex::new(state.clone()), is_own };
         if is_own || is_live {
             view.say(&format!("run {} of {}", state.header.run, state.header.runbook));
@@ -92,15 +86,8 @@ impl View {
     }
 
     fn say(&self, text: &str) {
-        if self.output.quiet {
-            return;
-        }
-        let text = escape::text(text);
-        match &self.bar {
-            Some(bar) => bar.println(text),
-            None if self.output.json => {}
-            // There is nowhere to report a failed write to standard error.
-            None => drop(writeln!(std::io::stderr().lock(), "{text}")),
+        if !self.output.json {
+            self.output.note(&escape::text(text));
         }
     }
 
@@ -134,9 +121,8 @@ impl View {
             true => {}
             false => lines.extend(waiting_lines(&state).into_iter().map(|line| format!("  {line}"))),
         }
-        bar.set_message(
-            lines.iter().map(|line| escape::text(line).into_owned()).collect::<Vec<_>>().join("\n"),
-        );
+        let lines: Vec<String> = lines.iter().map(|line| escape::text(line).into_owned()).collect();
+        bar.draw_area(&lines, terminal::stderr_size());
     }
 
     /// The most recently displayed state of the run.
@@ -147,7 +133,7 @@ impl View {
     /// Clears the status area.
     pub fn finish(&self) {
         if let Some(bar) = &self.bar {
-            bar.finish_and_clear();
+            bar.close();
         }
     }
 }
@@ -229,10 +215,7 @@ impl Watcher for View {
     }
 
     fn note(&self, text: &str) {
-        match &self.bar {
-            Some(bar) => bar.println(format!("lifeboat: {}", escape::text(text))),
-            None => self.output.warn(&escape::text(text)),
-        }
+        self.output.warn(&escape::text(text));
     }
 }
 
@@ -241,12 +224,12 @@ pub fn listen(runs: &Runs, run: &str, by: String) -> thread::JoinHandle<()> {
     let (runs, run) = (runs.clone(), run.to_owned());
     thread::spawn(move || {
         for typed in std::io::stdin().lock().lines().map_while(Result::ok) {
+            status_line::erase_typed(typed.width().div_ceil(terminal::stderr_size().0).max(1));
             if typed.trim().is_empty() {
                 continue;
             }
             if let Err(why) = take(&runs, &run, &by, &typed) {
-                // There is nowhere to report a failed write to standard error.
-                let _ = writeln!(std::io::stderr().lock(), "lifeboat: {}", escape::text(&why));
+                status_line::say(&format!("lifeboat: {}", escape::text(&why)));
             }
         }
     })
