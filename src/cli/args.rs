@@ -33,8 +33,10 @@ snapshots, but can neither read old ones nor delete any.";
         "lifeboat setup": "Answer a few questions; this machine is then backed up regularly.",
         "lifeboat status": "See whether everything is backed up.",
         "lifeboat restore latest:/etc --target /tmp/etc": "Restore one directory from the newest snapshot.",
-        "lifeboat rescue --target /mnt/new": "Bring lost machines back; `lifeboat man disaster` is the guide.",
-        "lifeboat init --repo /backup/repo": "Without `setup`: make a repository, and ask for its passphrase.",
+        "lifeboat rescue --target /mnt/new":
+            "Bring lost machines back; `lifeboat man disaster` is the guide.",
+        "lifeboat init --repo /backup/repo":
+            "Without `setup`: make a repository, and ask for its passphrase.",
         "lifeboat backup /etc /home --repo /backup/repo":
             "Back up two directories into it; the next run reads only what has changed.",
         "lifeboat demo": "Try everything in a temporary directory.",
@@ -124,7 +126,9 @@ pub fn parse(typed: Vec<OsString>, home: &Home) -> Result<Cli, clap::Error> {
 
 /// Defines the enum of all commands, their headings in the help, and a way to build the parser of just one.
 macro_rules! commands {
-    ($($heading:literal { $($(#[doc = $help:literal])? $name:ident($arguments:ty) $(: $group:ident)?,)* })*) => {
+    ($($heading:literal {
+        $($(#[doc = $help:literal])? $name:ident($arguments:ty) $(: $group:ident)?,)*
+    })*) => {
         /// Every command. Its help text and options are in its own `Args`.
         #[derive(Debug, Subcommand)]
         pub enum Command {

@@ -10,13 +10,13 @@ use clap::error::{ContextKind, ContextValue};
 const COMMANDS: &[(&[&str], &str)] = &[
     (
         &["mount", "umount"],
-        "snapshots cannot be mounted; look into them with `lifeboat ls`, `lifeboat find` and `lifeboat cat`, and \
-         get files with `lifeboat restore`",
+        "snapshots cannot be mounted; look into them with `lifeboat ls`, `lifeboat find` and \
+         `lifeboat cat`, and get files with `lifeboat restore`",
     ),
     (
         &["unlock", "break-lock"],
-        "a repository has no locks, so a killed run leaves nothing to unlock; `lifeboat lock` is for S3 Object \
-         Lock",
+        "a repository has no locks, so a killed run leaves nothing to unlock; `lifeboat lock` is for \
+         S3 Object Lock",
     ),
     (&["tag"], "`lifeboat rewrite SNAPSHOT --tag NAME` adds a tag, and `--untag NAME` removes one"),
     (

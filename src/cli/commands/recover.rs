@@ -20,8 +20,9 @@ use crate::text::{escape, format};
 const SHOWN: usize = 10;
 const NAMED_MAX: usize = 100_000;
 /// For those who took this command for the one that gets data out of the repository.
-const OTHER_COMMANDS: &str = "to get your data back, use `lifeboat rescue` for whole machines, or `lifeboat restore` for files; \
-                              `recover` only undoes damage to the repository itself, in an S3 bucket with versioning";
+const OTHER_COMMANDS: &str = "\
+to get your data back, use `lifeboat rescue` for whole machines, or `lifeboat restore` for files; `recover` \
+only undoes damage to the repository itself, in an S3 bucket with versioning";
 
 /// Undo deletions and overwrites in a repository whose bucket keeps versions
 ///

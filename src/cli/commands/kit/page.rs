@@ -101,8 +101,8 @@ pub fn without_shares(manifest: &Manifest, archive: &str, key: &KitKey, context:
         let command = format!("lifeboat kit open --repo {} --host {}", shell(url), shell(&manifest.host));
         report.add("Without the archive, once Lifeboat is installed", Body::Lines(vec![command]));
         report.more(Body::Text(format!(
-            "Copy the program, which is one file, from any machine that has version {version} or a later one. Or \
-             build it from its source, with Rust and a C compiler: cargo install --locked --path ."
+            "Copy the program, which is one file, from any machine that has version {version} or a later \
+             one. Or build it from its source, with Rust and a C compiler: cargo install --locked --path ."
         )));
     }
     report.add("If the kit is stolen", Body::Text(risk(key)));
