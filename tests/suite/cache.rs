@@ -187,7 +187,8 @@ fn every_command_works_where_neither_cache_nor_state_can_be_used() {
             let run = finish(command);
             assert_eq!(run.status, Some(0), "{what}, {words:?}: {run:?}");
             // One for each of the two directories.
-            assert!(run.stderr.matches("warning:").count() <= 2, "{what}, {words:?}: {run:?}");
+            let others = run.stderr.matches("warning: not run as root").count();
+            assert!(run.stderr.matches("warning:").count() - others <= 2, "{what}, {words:?}: {run:?}");
         }
     };
     fs::write(&place, "a file").unwrap();

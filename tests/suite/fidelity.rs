@@ -15,7 +15,9 @@ fn every_kind_of_entry_comes_back_with_all_that_belongs_to_it() {
     make_sample(&source);
     fs::write(source.join("x".repeat(255)), "long").unwrap();
     fs::write(source.join("line\nfeed \x1b[31m"), "odd").unwrap();
-    fs::set_permissions(source.join("empty"), fs::Permissions::from_mode(0o4)).unwrap();
+    // Only root can read a file that its owner may not.
+    let mode = if rustix::process::geteuid().is_root() { 0o4 } else { 0o404 };
+    fs::set_permissions(source.join("empty"), fs::Permissions::from_mode(mode)).unwrap();
     let old = File::open(source.join("dir/text")).unwrap();
     old.set_modified(UNIX_EPOCH - Duration::new(5, 123_456_789)).unwrap();
     std::os::unix::net::UnixListener::bind(source.join("socket")).unwrap();

@@ -39,7 +39,7 @@ fn has_option_below(command: &clap::Command, name: &str) -> bool {
     has_option(command, name) || command.get_subcommands().any(|below| has_option_below(below, name))
 }
 
-/// The options in `piece` that its command lacks; if it starts with an option, those that every command lacks.
+/// The options in `piece` that its command lacks, or, if it names none, that every command lacks.
 fn unknown_options(piece: &str, root: &clap::Command) -> Vec<String> {
     let typed = piece.split_once("lifeboat ").map_or(piece, |(_, typed)| typed);
     let mut words = typed.split(['|', '#', ';']).next().unwrap().split_whitespace().peekable();

@@ -11,7 +11,7 @@ use rustix::process::{Pid, Signal, kill_process};
 use crate::program::Run;
 use crate::world::{World, wait_for};
 
-/// How long a command may take to end: less than anything that it waits for here, and ample on a busy machine.
+/// How long a command may take to end: less than anything that it waits for, and ample on a busy machine.
 const LIMIT: Duration = Duration::from_secs(25);
 
 fn start(mut command: Command) -> Child {

@@ -41,6 +41,9 @@ fn section_outcome<'a>(state: &'a Value, name: &str) -> &'a str {
 
 #[test]
 fn a_backup_with_system_carries_a_state_that_is_shown_without_secrets() {
+    if !crate::skip::are_there(&["lsblk"]) {
+        return;
+    }
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     fs::write(world.path("data/file"), "x").unwrap();
@@ -75,6 +78,9 @@ fn a_backup_with_system_carries_a_state_that_is_shown_without_secrets() {
 
 #[test]
 fn the_system_alone_is_a_backup() {
+    if !crate::skip::are_there(&["lsblk"]) {
+        return;
+    }
     let world = World::new();
     let run = world.run(&["backup", "--system"]);
     assert_eq!(run.status, Some(0), "{run:?}");
@@ -100,6 +106,9 @@ fn the_system_alone_is_a_backup() {
 
 #[test]
 fn a_job_captures_the_system_where_it_says_so() {
+    if !crate::skip::are_there(&["lsblk"]) {
+        return;
+    }
     let world = World::new();
     fs::create_dir(world.path("data")).unwrap();
     let data = world.path("data");

@@ -38,10 +38,13 @@ pub fn skip(why: impl Display) {
 
 /// Like `skip`, but no failure in CI either: for tests that run on request, and for features of the kernel or
 /// the file system, which CI cannot install.
+#[track_caller]
 pub fn skip_optional(why: impl Display) {
     static SUMMARY: Once = Once::new();
     SUMMARY.call_once(|| assert_eq!(atexit(print_summary), 0));
-    let test = std::thread::current().name().unwrap_or("a test").to_owned();
+    // A thread that a test has started has no name.
+    let file = std::panic::Location::caller().file();
+    let test = std::thread::current().name().unwrap_or(file).to_owned();
     SKIPPED.lock().unwrap().insert(test, why.to_string());
 }
 

@@ -224,7 +224,7 @@ fn the_machine_that_runs_this_is_captured_with_its_packages_and_users() {
     assert_eq!((state.root.as_str(), state.collectors.len()), ("/", 10));
     assert!(state.accounts.users.iter().any(|user| user.name == "root" && user.uid == 0));
     assert!(!state.storage.mounts.is_empty() && state.boot.running_kernel.is_some());
-    if Path::new("/var/lib/dpkg/status").exists() {
+    if Path::new("/var/lib/dpkg/status").exists() && crate::skip::are_there(&["dpkg-query"]) {
         let dpkg = Command::new("dpkg-query").args(["-W", "-f", "x"]).output().unwrap();
         // One x for each package in dpkg's database, in any state.
         assert!(!state.packages.installed.is_empty());

@@ -290,6 +290,9 @@ mod tests {
             let mut command = std::process::Command::new("unshare");
             command.args(["--user", "--map-root-user", "--mount", "sh", "-c", script]).output().unwrap()
         };
+        if !crate::skip::are_there(&["unshare", "mount", "findmnt"]) {
+            return;
+        }
         if !unshare("true").status.success() {
             return crate::skip::skip("there are no user namespaces for us");
         }

@@ -363,7 +363,8 @@ fn replicas_that_refuse_or_hold_something_else_are_left_out_and_slow_ones_come_b
     let other = MemoryStore::new();
     other.overwrite(&key("config"), body("two"));
     stores[2] = Arc::new(other);
-    slow.set(8000);
+    // Longer than the others are waited for, and shorter than the time limit of a read.
+    slow.set(2500);
     let client = client_of(stores);
     let identity = |body: &Bytes| Some(String::from_utf8_lossy(body).into_owned());
     let token = Token { key: key("config"), max_bytes: 100, identity };

@@ -295,7 +295,7 @@ fn an_immutable_file_takes_its_other_metadata_first() {
         ..Attributes::default()
     };
     let failed = root.set_file_attributes(b"f", &file, &wanted);
-    if !failed.is_empty() {
+    if !failed.is_empty() || !is_root() {
         assert!(!is_root() || is_unsupported(&failed[0]), "{failed:?}");
         // What could be had without the privilege is there.
         assert!(flags::get(&file).is_ok_and(|bits| bits == flags::NODUMP || bits == 0));

@@ -46,7 +46,9 @@ fn a_replica_that_has_fallen_silent_is_waited_for_once() {
     let latency = Latency { round_trip: Duration::from_millis(50), bytes_per_second: None };
     stores[0] = Arc::new(DelayedStore::new(Arc::clone(&stores[0]), latency));
     stores[1] = Arc::new(slow.clone());
-    let client = client_of(stores);
+    // With the default limits, a write to the silent one stays open for a minute.
+    let set = ReplicatedStore::new(opened(stores), SetOptions::default(), None).unwrap();
+    let client = Client::new(Arc::new(set)).unwrap();
     let time = |n: u32| {
         let began = Instant::now();
         client.create(&key(&format!("packs/00/{n}")), body("x")).unwrap();
