@@ -256,6 +256,18 @@ fn no_modules_import_each_other_in_a_circle() {
     assert_eq!(modules_in_circles(&sources), ["x::a", "x::b", "x::c"]);
 }
 
+/// The compiler keeps the program from deleting. It cannot tell the engine's floors apart.
+#[test]
+fn maintenance_deletes_only_through_the_census() {
+    let calls = ["client.delete(", "client().delete(", ".delete_all(", "store().delete("];
+    let mut complaints = Vec::new();
+    for source in ["src/engine/maintain", "src/engine/remake", "src/cli"].into_iter().flat_map(sources) {
+        let direct = source.shipped().filter(|(_, line)| calls.iter().any(|call| line.contains(call)));
+        complaints.extend(direct.map(|(number, _)| format!("{}:{number}: use a clearance", source.name)));
+    }
+    expect_none(complaints);
+}
+
 #[test]
 fn every_file_says_what_it_is_for() {
     let mut complaints = Vec::new();

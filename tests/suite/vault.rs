@@ -378,7 +378,7 @@ fn of_several_stores_each_is_audited_and_looked_back_at_by_itself() {
     assert_eq!(rows, [("vault", true), ("disk", false), ("second", true)]);
     // One store lacks a pack already then.
     let one = Client::new(store(vault.url.split("&lock=").next().unwrap(), OWNER, false)).unwrap();
-    one.delete(&one.list("packs/").unwrap()[0].key).unwrap();
+    one.finish(one.store().delete(&one.list("packs/").unwrap()[0].key)).unwrap();
     let then = now();
     attack(&vault.url, true);
     // A copy holds what any store held.

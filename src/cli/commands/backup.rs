@@ -13,7 +13,6 @@ use crate::backup::prepare::{Resolved, prepare};
 use crate::backup::report::BackupReport;
 use crate::backup::{Context as BackupContext, run};
 use crate::base::error_kind::ErrorKind;
-use crate::base::monitor::Event;
 use crate::base::role::Role;
 use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::commands::backup::report::{dry_run, print_result};
