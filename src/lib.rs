@@ -14,7 +14,7 @@ pub mod web;
 
 pub use lifeboat_engine::{
     backup, base, browse, chunker, compress, crypto, filter, index, maintain, pack, remake, repo, restore,
-    store, sys, text,
+    sources, store, sys, text,
 };
 
 #[cfg(test)]

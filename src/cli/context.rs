@@ -331,6 +331,18 @@ impl Context {
         })
     }
 
+    /// The directories of the repository and its replicas, which no backup takes.
+    pub fn repository_directories(&self, job: Option<&JobSettings>) -> Vec<PathBuf> {
+        // An unknown repository is reported when it is opened.
+        let Ok(choice) = self.repository(job) else { return Vec::new() };
+        let urls = choice.replicas.iter().map(|replica| &replica.url).chain([&choice.url]);
+        let places = urls.filter_map(|url| match place::parse(url) {
+            Ok(place::Place::Directory(path)) => Some(path),
+            _ => None,
+        });
+        places.collect()
+    }
+
     pub fn local_paths(&self) -> Result<LocalPaths, Failure> {
         let listener = self.listener.clone();
         let mut paths = LocalPaths { cache: self.cache_dir()?, state: self.state_dir()?, listener };

@@ -36,6 +36,7 @@ pub const GUIDES: &[Guide] = guides![
     "retention",
     "copies",
     "checks",
+    "file-systems",
     "notifications",
     "monitoring",
     "scheduling",

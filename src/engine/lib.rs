@@ -15,6 +15,7 @@ pub mod pack;
 pub mod remake;
 pub mod repo;
 pub mod restore;
+pub mod sources;
 pub mod store;
 pub mod sys;
 pub mod text;

@@ -18,7 +18,6 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use crate::backup::Context;
-use crate::backup::catalogue::Leniency;
 use crate::backup::options::{BackupOptions, Source};
 use crate::backup::prepare::prepare;
 use crate::backup::run::backup;
@@ -42,6 +41,7 @@ use crate::restore::options::{RestoreOptions, Selection};
 use crate::restore::plan::plan;
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::restore::trust::{Consent, Trust};
+use crate::sources::catalogue::Leniency;
 use crate::store::Store;
 use crate::store::action::Action;
 use crate::store::client::Client;

@@ -5,7 +5,6 @@ use std::fs;
 use std::io::{self, Read};
 
 use lifeboat::backup::Context;
-use lifeboat::backup::catalogue::Leniency;
 use lifeboat::backup::error::BackupError;
 use lifeboat::backup::options::{BackupOptions, Source};
 use lifeboat::backup::prepare::prepare;
@@ -19,6 +18,7 @@ use lifeboat::filter::FilterOptions;
 use lifeboat::repo::attachment::{AttachedFile, Attachment, ContributeError, Contributor, Necessity, Sink};
 use lifeboat::repo::config::Config;
 use lifeboat::repo::open::{LocalPaths, Repository};
+use lifeboat::sources::catalogue::Leniency;
 use lifeboat::store;
 use lifeboat::store::client::Client;
 use lifeboat::store::tuning::Tuning;

@@ -8,6 +8,7 @@
 //! - `fidelity`: what is backed up comes back as it was
 //! - `backup`: what is read, what is stored, what ends a backup
 //! - `sources`: sources inside each other, behind links and mounts, without a true length, or gone
+//! - `file_systems`: sticks, shares and mounts with other habits, as sources, targets and repositories
 //! - `jobs`: which jobs are run, what happens around them, and who hears of a failure
 //! - `signals`: whatever a command waits for, it ends when it is asked to
 //! - `attachments`: what a snapshot carries beside files
@@ -74,6 +75,7 @@ mod databases_whole;
 mod demo;
 mod drill;
 mod fidelity;
+mod file_systems;
 mod foreign;
 mod format;
 mod generated;

@@ -183,7 +183,11 @@ fn powers_stay_away_where_the_key_that_signed_was_removed() {
     assert_eq!(world.run(&["key", "remove", "stolen"]).status, Some(0));
     let run = world.restore(&source, "after", &[]);
     assert_eq!(run.status, Some(3), "{run:?}");
-    assert!(run.stderr.contains("incomplete: /tool: ") && run.stderr.contains("--trusted"), "{run:?}");
+    assert!(
+        run.stderr.contains(&format!("incomplete: {}: ", world.path("after/tool").display()))
+            && run.stderr.contains("--trusted"),
+        "{run:?}"
+    );
     assert_eq!(mode("after"), 0o755);
     world.restore(&source, "trusted", &["--trusted"]);
     assert_eq!(mode("trusted"), 0o4755);

@@ -8,7 +8,7 @@ use crate::program::{Run, finish};
 use crate::world::{World, noise};
 
 /// Runs `script` in a mount namespace of its own, with the program as `$LB`; none where that is forbidden.
-fn among_mounts(world: &World, script: &str) -> Option<Run> {
+pub fn among_mounts(world: &World, script: &str) -> Option<Run> {
     if !crate::skip::can_mount() {
         return None;
     }

@@ -19,6 +19,7 @@ const FLOORS: &[&[&str]] = &[
     &["notify", "pack", "schedule", "schema", "web"],
     &["index"],
     &["repo"],
+    &["sources"],
     &["backup", "browse", "restore", "system", "maintain"],
     &["runbook", "plan", "remake"],
     &["health", "rescue"],

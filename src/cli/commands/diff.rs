@@ -1,21 +1,19 @@
 //! `lifeboat diff`: compares two snapshots, or a snapshot and the live tree.
+use std::ffi::OsString;
 use std::io::{self, BufWriter, Write};
-use std::path::{Path, PathBuf};
+use std::os::unix::ffi::OsStringExt as _;
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
 use crate::base::role::Role;
-use crate::browse::diff::{Change, ChangeKind, DiffOptions, DiffSummary, diff_live, diff_snapshots};
+use crate::browse::diff::{Change, ChangeKind, DiffOptions, diff_snapshots};
+use crate::browse::diff_live::{Live, diff_live};
 use crate::browse::error::BrowseError;
-use crate::browse::live::Place;
-use crate::browse::path::SnapPath;
-use crate::browse::reading::Reading;
 use crate::cli::browsing::Opened;
 use crate::cli::choosing::{self, FilterArgs, path_of};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::values::{DiffSide, parse_diff_side};
-use crate::repo::snapshot::Snapshot;
 use crate::sys::status_line::Stdout;
 use crate::text::{escape, format};
 
@@ -24,8 +22,9 @@ use crate::text::{escape, format};
 /// Lists everything that was added, removed or changed from A to B, and the kind of change: contents, mode,
 /// owner, times, link, attributes.
 ///
-/// A live tree is compared by metadata first; a file is only read if that does not decide. The exit status
-/// is 0 whether or not there are differences.
+/// The live tree is taken as a backup would take it, without what the snapshot's rules exclude. A live file
+/// is read unless its size differs or it is known to be the one that was saved. The exit status is 0
+/// whether or not there are differences.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat diff latest~1 latest": "What changed between the last two snapshots of one job?",
@@ -57,7 +56,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     };
     let old_snapshot = opened.snapshot(&old.snapshot, &args.filter)?;
     let path = path_of(old.path.as_deref())?;
-    let options = DiffOptions { contents_only: !args.metadata, ..DiffOptions::default() };
+    let options = DiffOptions { contents_only: !args.metadata };
     let json = context.output.json;
     let mut out = BufWriter::new(Stdout::lock());
     let mut see = |change: Change| write_change(&mut out, &change, json).map_err(BrowseError::Output);
@@ -71,18 +70,9 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             diff_snapshots(&reading, &old_snapshot, &new_snapshot, &path, options, &mut see)
         }
         DiffSide::Live(place) => {
-            let text = String::from_utf8_lossy(&path.to_bytes()).into_owned();
-            let roots = match (old.path.is_some() || place.is_some(), place) {
-                (true, Some(place)) => vec![(path.clone(), place.clone())],
-                (true, None) => vec![(path.clone(), PathBuf::from(text))],
-                (false, _) => old_snapshot
-                    .sources
-                    .iter()
-                    .filter(|source| old_snapshot.attachments.iter().all(|one| one.path != **source))
-                    .map(|source| Ok((path_of(Some(Path::new(source)))?, PathBuf::from(source))))
-                    .collect::<Result<Vec<_>, Failure>>()?,
-            };
-            diff_roots(&reading, &old_snapshot, roots, options, &mut see)
+            let place = place.clone().unwrap_or_else(|| OsString::from_vec(path.to_bytes()).into());
+            let live = Live::AsBackedUp { own: context.repository_directories(None) };
+            diff_live(&reading, &old_snapshot, (&path, &place), live, options, &mut see)
         }
     };
     let flushed = out.flush();
@@ -113,37 +103,6 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         ));
     }
     Ok(Outcome::Done)
-}
-
-fn diff_roots(
-    reading: &Reading<'_>,
-    snapshot: &Snapshot,
-    roots: Vec<(SnapPath, PathBuf)>,
-    options: DiffOptions,
-    see: &mut dyn FnMut(Change) -> Result<(), BrowseError>,
-) -> Result<DiffSummary, BrowseError> {
-    let mut total: Option<DiffSummary> = None;
-    for (path, place) in roots {
-        let without_attachments =
-            !snapshot.attachments.is_empty() && path.is_root() && place == Path::new("/");
-        let options = DiffOptions { without_attachments, ..options };
-        let one = diff_live(reading, snapshot, &path, Place::open(&place)?, options, see)?;
-        total = Some(match total {
-            None => one,
-            Some(mut sum) => {
-                sum.added += one.added;
-                sum.removed += one.removed;
-                sum.modified += one.modified;
-                sum.metadata += one.metadata;
-                sum.type_changed += one.type_changed;
-                sum.added_bytes += one.added_bytes;
-                sum.removed_bytes += one.removed_bytes;
-                sum.unreadable.merge(one.unreadable);
-                sum
-            }
-        });
-    }
-    total.ok_or(BrowseError::not_found("a source that is a path"))
 }
 
 fn write_change(out: &mut dyn Write, change: &Change, json: bool) -> io::Result<()> {

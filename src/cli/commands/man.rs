@@ -23,8 +23,8 @@ const FORMAT: &str = include_str!("../../../docs/FORMAT.md");
 /// in a disaster there may be neither `man` nor the internet.
 ///
 /// Guides: disaster, kits, rebuild, databases, runbooks, plans, drills, replicas, object-lock, cold-storage,
-/// keys, retention, copies, checks, notifications, monitoring, scheduling, json. `format` is the
-/// specification of the repository format, in Markdown.
+/// keys, retention, copies, checks, file-systems, notifications, monitoring, scheduling, json. `format` is
+/// the specification of the repository format, in Markdown.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat man disaster": "Read what to do first when everything is lost.",

@@ -130,8 +130,8 @@ const OVERWRITES: &Words<Overwrite> = &[
     (
         "if-changed",
         Overwrite::IfChanged,
-        "Replace them unless they are the same: by size and modification time, and by their contents if \
-         they were touched since the backup",
+        "Replace them unless they are the same: files that are not known to be the ones that were saved \
+         or restored are compared by their contents",
     ),
     (
         "by-time",

@@ -15,25 +15,26 @@ use crossbeam_channel::{Receiver, Sender};
 
 use crate::backup::assemble::files::Files;
 use crate::backup::assemble::rescans::Rescans;
-use crate::backup::catalogue::{Catalogue, CatalogueWriter, EntryRecord, StatKey};
 use crate::backup::entries::EntryMaker;
 use crate::backup::error::BackupError;
 use crate::backup::feeder::slot;
-use crate::backup::frames::{Frame, Node, is_settled, old_record};
-use crate::backup::list::join;
+use crate::backup::frames::{Frame, Node, old_record};
 use crate::backup::notes::Notes;
 use crate::backup::options::BackupOptions;
 use crate::backup::pieces::Slot;
-use crate::backup::scanned::{Found, Next, Scanned, Ticket};
 use crate::backup::storer::Storer;
 use crate::backup::trees::{Encoded, EntrySlot, EntryState, TreeJob};
-use crate::backup::walk::Walk;
 use crate::backup::worker::{Done, FileJob, Job};
 use crate::base::monitor::Interrupt;
 use crate::base::time::Clock;
 use crate::repo::tree::{ChunkList, Entry, LeftOut, decode_entry};
+use crate::sources::catalogue::{Catalogue, CatalogueWriter, EntryRecord, StatKey};
+use crate::sources::list::join;
+use crate::sources::scanned::{Found, Next, Scanned, Ticket};
+use crate::sources::walk::Walk;
 use crate::sys::dir::Listed;
 use crate::sys::error::{SysError, show_path};
+use crate::sys::habits::times::{are_fixed, is_settled};
 use crate::sys::stat::FileKind;
 use crate::text::format;
 
@@ -258,7 +259,9 @@ impl<'c> Assembler<'_, '_, 'c> {
         let key = StatKey::of(&listed.stat);
         let leniency = self.context.options.leniency;
         let unchanged = old.filter(|old| old.key.matches(&key, leniency) && !old.line.is_empty());
-        let slot = self.push_slot(frame.node, &listed, key);
+        // Contents that are not read again are only known for the change time at which they were read.
+        let reused = unchanged.filter(|_| listed.stat.kind == FileKind::File && !self.context.options.force);
+        let slot = self.push_slot(frame.node, &listed, reused.map_or(key, |old| key.with_ctime_of(&old.key)));
         if let Next::Take = next {
             let unchanged = unchanged.filter(|_| !self.context.options.force);
             if listed.stat.kind == FileKind::File {
@@ -380,7 +383,7 @@ impl<'c> Assembler<'_, '_, 'c> {
     }
 
     fn push_slot(&mut self, node: u64, listed: &Listed, key: StatKey) -> Slot {
-        let trusted = is_settled(self.context.clock.now(), &listed.stat);
+        let trusted = is_settled(self.context.clock.now(), &listed.stat) && !are_fixed(&listed.stat);
         self.looks.note_found(key.ino());
         // A node exists until its frame is closed.
         let Some(owner) = self.nodes.get_mut(&node) else { return (node, 0) };

@@ -1,15 +1,15 @@
 //! `--dry-run`: lists what a backup would include or exclude, and why. It reads and stores no contents.
 
-use crate::backup::catalogue::{Catalogue, EntryRecord, Leniency, StatKey};
 use crate::backup::error::BackupError;
-use crate::backup::list::join;
 use crate::backup::notes::Notes;
 use crate::backup::report::{DryRunEntry, DryRunReport};
-use crate::backup::roots::RootNode;
-use crate::backup::scanned::{Next, Scanned};
-use crate::backup::walk::Walk;
 use crate::base::monitor::Interrupt;
 use crate::filter::Reason;
+use crate::sources::catalogue::{Catalogue, EntryRecord, Leniency, StatKey};
+use crate::sources::list::join;
+use crate::sources::root::RootNode;
+use crate::sources::scanned::{Next, Scanned};
+use crate::sources::walk::Walk;
 use crate::sys::dir::Listed;
 use crate::sys::error::show_path;
 use crate::sys::stat::FileKind;

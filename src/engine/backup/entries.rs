@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use crate::backup::list::unreadable_attribute;
 use crate::backup::read::FileRead;
-use crate::backup::scanned::Scanned;
 use crate::repo::tree::Entry;
+use crate::sources::list::unreadable_attribute;
+use crate::sources::scanned::Scanned;
 use crate::sys::dir::{DirHandle, Listed};
 use crate::sys::error::SysResult;
 use crate::sys::meta::owners::Owners;

@@ -10,7 +10,6 @@ use std::thread;
 use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
 
 use crate::backup::Context;
-use crate::backup::catalogue::StatKey;
 use crate::backup::entries::EntryMaker;
 use crate::backup::error::BackupError;
 use crate::backup::notes::Notes;
@@ -22,6 +21,7 @@ use crate::backup::worker::{Done, Job, work};
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
+use crate::sources::catalogue::StatKey;
 use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
 

@@ -2,24 +2,14 @@
 
 use std::sync::Arc;
 
-use crate::backup::catalogue::{DirRecord, EntryRecord, StatKey};
 use crate::backup::pieces::Slot;
 use crate::backup::read::FileRead;
-use crate::backup::scanned::Scanned;
 use crate::backup::trees::EntrySlot;
 use crate::backup::worker::FileJob;
-use crate::base::time::Timestamp;
 use crate::repo::tree::{Entry, LeftOut};
+use crate::sources::catalogue::{DirRecord, EntryRecord, StatKey};
+use crate::sources::scanned::Scanned;
 use crate::sys::stat::Stat;
-
-/// Timestamps are coarse: a second change within this time of the first may not alter them.
-const RACY_NANOS: i128 = 50_000_000;
-
-/// True if any change after `now` will be visible in the metadata.
-pub fn is_settled(now: Timestamp, stat: &Stat) -> bool {
-    let nanos = |seconds: i64, nanos: u32| i128::from(seconds) * 1_000_000_000 + i128::from(nanos);
-    nanos(now.seconds, now.nanos) - nanos(stat.ctime.seconds, stat.ctime.nanos) > RACY_NANOS
-}
 
 /// A directory in progress.
 pub struct Node<'c> {

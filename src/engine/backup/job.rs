@@ -2,11 +2,11 @@
 
 use std::path::Path;
 
-use crate::backup::catalogue::Description;
 use crate::backup::entries::OwnerNames;
 use crate::backup::error::BackupError;
 use crate::backup::options::BackupOptions;
 use crate::repo::session::parse_session_key;
+use crate::sources::catalogue::Description;
 use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::sys::file::create_private_dir;

@@ -2,7 +2,7 @@
 //!
 //! The stages, each with bounded memory:
 //!
-//! - walkers list directories ahead ([`walk`]);
+//! - walkers list directories ahead ([`crate::sources::walk`]);
 //! - one assembler goes through them in order, compares them with the host's catalogue and hands out work
 //!   ([`assemble`]);
 //! - workers read, cut, hash, deduplicate and compress ([`worker`], [`storer`]);
@@ -15,16 +15,13 @@
 
 pub mod assemble;
 pub mod attach;
-pub mod catalogue;
 pub mod dry_run;
 pub mod entries;
 pub mod error;
 pub mod feeder;
-mod folder;
 mod frames;
 pub mod guard;
 pub mod job;
-pub mod list;
 pub mod notes;
 pub mod options;
 mod pieces;
@@ -34,12 +31,10 @@ pub mod report;
 pub mod restart;
 pub mod roots;
 pub mod run;
-mod scanned;
 pub mod storer;
 pub mod stream;
 mod total;
 pub mod trees;
-pub mod walk;
 pub mod worker;
 
 use crate::base::monitor::{Interrupt, Monitor};

@@ -4,10 +4,10 @@ use std::io;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::backup::entries::OwnerNames;
-use crate::backup::list::join;
 use crate::backup::report::WARNINGS_KEPT;
 use crate::base::monitor::{Event, Monitor};
 use crate::repo::snapshot::Statistics;
+use crate::sources::list::join;
 use crate::sys::dir::Listed;
 use crate::sys::error::{SysError, show_path};
 

@@ -3,9 +3,9 @@
 use std::ffi::OsString;
 use std::path::PathBuf;
 
-use crate::backup::catalogue::Leniency;
 use crate::base::time::Timestamp;
 use crate::filter::FilterOptions;
+use crate::sources::catalogue::Leniency;
 
 #[derive(Clone, Debug)]
 pub enum Source {

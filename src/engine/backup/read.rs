@@ -13,11 +13,11 @@ use std::io::{self, Read as _, Seek as _, SeekFrom};
 
 use crc_fast::{CrcAlgorithm, Digest};
 
-use crate::backup::folder::Folder;
-use crate::backup::list::read_xattrs;
 use crate::base::limits;
 use crate::base::time::Clock as _;
 use crate::repo::tree::ChunkList;
+use crate::sources::folder::Folder;
+use crate::sources::list::read_xattrs;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysResult;
 use crate::sys::meta::writers::may_be_written;
@@ -248,7 +248,7 @@ mod tests {
     use std::os::unix::fs::FileExt as _;
 
     use super::*;
-    use crate::backup::folder::OpenFolders;
+    use crate::sources::folder::OpenFolders;
     use crate::sys::dir::DirHandle;
 
     /// Reads a file of `hello`, to which `change` is done once its contents were read.

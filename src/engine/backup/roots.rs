@@ -4,46 +4,13 @@
 //! `/home/anna`. So the links that lead to a source are stored as well: a look-up in the snapshot follows
 //! them, and a restore to a new machine recreates them.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::os::unix::ffi::{OsStrExt as _, OsStringExt as _};
 use std::path::{Path, PathBuf};
 
 use crate::backup::error::BackupError;
+use crate::sources::root::RootNode;
 use crate::sys::error::{SysError, show_path};
-
-/// A source, or a directory on the way to one.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct RootNode {
-    /// True if the user named this path as a source.
-    pub is_source: bool,
-    /// True for a symlink that leads to a source.
-    pub is_link: bool,
-    /// Children that are sources or lead to sources. Sources can nest: an inner source is backed up even if
-    /// the outer one excludes it.
-    pub children: BTreeMap<Vec<u8>, RootNode>,
-}
-
-impl RootNode {
-    /// The node of `path`, created if it is missing.
-    fn at(&mut self, path: &Path) -> &mut Self {
-        let names = path.as_os_str().as_bytes().split(|byte| *byte == b'/').filter(|name| !name.is_empty());
-        names.fold(self, |node, name| node.children.entry(name.to_vec()).or_default())
-    }
-
-    /// The paths of all sources. Call this on the root node.
-    pub fn sources(&self) -> Vec<PathBuf> {
-        let mut found = Vec::new();
-        let mut open = vec![(PathBuf::from("/"), self)];
-        while let Some((path, node)) = open.pop() {
-            let children = node.children.iter().rev();
-            open.extend(children.map(|(name, child)| (path.join(std::ffi::OsStr::from_bytes(name)), child)));
-            if node.is_source {
-                found.push(path);
-            }
-        }
-        found
-    }
-}
 
 #[derive(Debug, Default)]
 pub struct Sources {

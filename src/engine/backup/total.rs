@@ -9,13 +9,13 @@ use std::time::Duration;
 
 use crossbeam_channel::{RecvTimeoutError, bounded};
 
-use crate::backup::catalogue::Leniency;
 use crate::backup::dry_run::dry_run;
 use crate::backup::notes::Notes;
 use crate::backup::prepare::Resolved;
-use crate::backup::roots::RootNode;
-use crate::backup::walk::Walk;
 use crate::base::monitor::{Event, Interrupt, Monitor, Silent};
+use crate::sources::catalogue::Leniency;
+use crate::sources::root::RootNode;
+use crate::sources::walk::Walk;
 
 /// How long a backup runs before its total is looked for.
 const DELAY: Duration = Duration::from_millis(500);

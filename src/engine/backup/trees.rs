@@ -3,12 +3,12 @@
 //! An entry that a reader would refuse is left out and reported by name: one odd entry must not make a
 //! directory or a whole snapshot unreadable.
 
-use crate::backup::catalogue::{RecordBuilder, StatKey};
 use crate::backup::error::BackupError;
 use crate::backup::storer::BlockWriter;
 use crate::base::ids::ChunkKind;
 use crate::base::limits;
 use crate::repo::tree::{ChunkList, Entry, LeftOut, check_entry, encode_entry};
+use crate::sources::catalogue::{RecordBuilder, StatKey};
 use crate::sys::error::show_path;
 
 /// State of one entry of a directory that is being backed up.

@@ -10,7 +10,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use crossbeam_channel::{Receiver, Sender};
 
 use crate::backup::error::BackupError;
-use crate::backup::folder::Folder;
 use crate::backup::pieces::{Piece, Pieces, Slot, store_piece};
 use crate::backup::read::{FileRead, read_file};
 use crate::backup::storer::{BlockWriter, Storer};
@@ -18,6 +17,7 @@ use crate::backup::trees::{Encoded, TreeJob, encode_tree};
 use crate::base::ids::ChunkKind;
 use crate::base::monitor::{Event, Monitor, Silent};
 use crate::chunker::Chunker;
+use crate::sources::folder::Folder;
 use crate::sys::error::{SysError, SysResult};
 
 /// Files up to this length are read in batches; longer ones are streamed.

@@ -1,14 +1,15 @@
-//! Compares two snapshots, or a snapshot and the live tree.
+//! Compares two snapshots, or a snapshot and the live tree that `diff_live` provides.
 //!
 //! Both trees are walked side by side. If a directory has the same tree on both sides, it is skipped without
-//! being read, so the cost depends only on the differences. A file counts as modified if its chunks differ. A
-//! live file counts as modified if its size differs, or if both its mtime and its contents differ.
+//! being read, so the cost depends only on the differences. A file counts as modified if its chunks differ.
+
+use std::sync::Arc;
 
 use serde::Serialize;
 
 use crate::base::limits;
 use crate::browse::error::BrowseError;
-use crate::browse::live::{Place, has_contents_of, warn};
+use crate::browse::live::{LiveEntry, LiveTree, warn};
 use crate::browse::path::{SnapPath, push};
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::row::encode_path;
@@ -17,6 +18,7 @@ use crate::repo::attachment::DIRECTORY;
 use crate::repo::lookup::show;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::sources::scanned::{Next, Ticket};
 
 const CHANGE_SCHEMA: &str = "lifeboat.change/1";
 const DIFF_SCHEMA: &str = "lifeboat.diff/1";
@@ -75,10 +77,6 @@ pub struct DiffSummary {
 pub struct DiffOptions {
     /// Ignore entries with only metadata changes.
     pub contents_only: bool,
-    /// Read live files even if size and time are the same.
-    pub read_contents: bool,
-    /// Ignore the attachments of the old side, which do not exist in the live `/`.
-    pub without_attachments: bool,
 }
 
 /// Compares `path` in `old` with `path` in `new`, and calls `see` for each difference, in order.
@@ -93,49 +91,27 @@ pub fn diff_snapshots(
     let sides = [find(reading, old, path)?, find(reading, new, path)?];
     let mut diff = Diff::new(*reading, options, see);
     let [old, new] = sides;
-    let (tree_old, tree_new) = (Place::Tree(ChunkList::default()), Place::Tree(ChunkList::default()));
-    let base = path.to_bytes();
     match (old, new) {
         (None, None) => return Err(BrowseError::not_found(path.to_string())),
         (Some(Found::Root(one)), Some(Found::Root(two))) => {
-            diff.push(Vec::new(), Some(Place::Tree(one)), Some(Place::Tree(two)))?;
+            diff.push(Vec::new(), Some(one), Some(Contents::Tree(two)))?;
         }
         (one, two) => {
             let (one, two) = (one.and_then(Found::entry), two.and_then(Found::entry));
-            diff.pair(&base, one.map(|entry| (entry, tree_old)), two.map(|entry| (entry, tree_new)))?;
+            diff.pair(&path.to_bytes(), one, two.map(|entry| (entry, None)))?;
         }
     }
-    diff.run()
+    diff.run()?;
+    Ok(diff.finish())
 }
 
-/// Compares the directory `path` of `old` with the live directory `live`.
-pub fn diff_live(
-    reading: &Reading<'_>,
-    old: &Snapshot,
-    path: &SnapPath,
-    live: Place,
-    options: DiffOptions,
-    see: &mut dyn FnMut(Change) -> Result<(), BrowseError>,
-) -> Result<DiffSummary, BrowseError> {
-    let tree = match find(reading, old, path)? {
-        Some(Found::Root(list)) => list,
-        Some(Found::Entry(entry)) if entry.kind == EntryKind::Dir => entry.chunks,
-        Some(Found::Entry(_)) => return Err(BrowseError::NotDirectory { path: path.to_string() }),
-        None => return Err(BrowseError::not_found(path.to_string())),
-    };
-    let mut diff = Diff::new(*reading, options, see);
-    let base = if path.is_root() { Vec::new() } else { path.to_bytes() };
-    diff.push(base, Some(Place::Tree(tree)), Some(live))?;
-    diff.run()
-}
-
-enum Found {
+pub(super) enum Found {
     Root(ChunkList),
     Entry(Box<Entry>),
 }
 
 impl Found {
-    fn entry(self) -> Option<Entry> {
+    pub(super) fn entry(self) -> Option<Entry> {
         match self {
             Found::Root(_) => None,
             Found::Entry(entry) => Some(*entry),
@@ -143,7 +119,11 @@ impl Found {
     }
 }
 
-fn find(reading: &Reading<'_>, snapshot: &Snapshot, path: &SnapPath) -> Result<Option<Found>, BrowseError> {
+pub(super) fn find(
+    reading: &Reading<'_>,
+    snapshot: &Snapshot,
+    path: &SnapPath,
+) -> Result<Option<Found>, BrowseError> {
     let root = root_of(snapshot)?;
     match look_up(reading, &root, path) {
         Ok(Some(entry)) => Ok(Some(Found::Entry(Box::new(entry)))),
@@ -153,24 +133,35 @@ fn find(reading: &Reading<'_>, snapshot: &Snapshot, path: &SnapPath) -> Result<O
     }
 }
 
-type Children = std::iter::Peekable<std::vec::IntoIter<Entry>>;
+/// An entry of the new side, with its place if it is live.
+type New = (Entry, Option<LiveEntry>);
+type Children<T> = std::iter::Peekable<std::vec::IntoIter<T>>;
+
+/// What is in a directory of the new side.
+pub(super) enum Contents {
+    Tree(ChunkList),
+    Live(Arc<Ticket>),
+}
 
 struct Level {
     path: Vec<u8>,
-    old: (Option<Place>, Children),
-    new: (Option<Place>, Children),
+    old: Children<Entry>,
+    new: Children<New>,
 }
 
-struct Diff<'a, 'r> {
+pub(super) struct Diff<'a, 'r> {
     reading: Reading<'r>,
     options: DiffOptions,
     see: &'a mut dyn FnMut(Change) -> Result<(), BrowseError>,
+    live: Option<LiveTree<'r>>,
+    /// Ignore the attachments of the old side, which do not exist in the live `/`.
+    without_attachments: bool,
     levels: Vec<Level>,
     summary: DiffSummary,
 }
 
 impl<'a, 'r> Diff<'a, 'r> {
-    fn new(
+    pub fn new(
         reading: Reading<'r>,
         options: DiffOptions,
         see: &'a mut dyn FnMut(Change) -> Result<(), BrowseError>,
@@ -186,13 +177,26 @@ impl<'a, 'r> Diff<'a, 'r> {
             removed_bytes: 0,
             unreadable: Unreadable::default(),
         };
-        Self { reading, options, see, levels: Vec::new(), summary }
+        Self { reading, options, see, live: None, without_attachments: false, levels: Vec::new(), summary }
+    }
+
+    pub fn with_live(self, live: LiveTree<'r>, without_attachments: bool) -> Self {
+        Self { live: Some(live), without_attachments, ..self }
+    }
+
+    pub fn finish(self) -> DiffSummary {
+        self.summary
     }
 
     /// Descends into the directories `old` and `new` at `path`.
-    fn push(&mut self, path: Vec<u8>, old: Option<Place>, new: Option<Place>) -> Result<(), BrowseError> {
+    pub fn push(
+        &mut self,
+        path: Vec<u8>,
+        old: Option<ChunkList>,
+        new: Option<Contents>,
+    ) -> Result<(), BrowseError> {
         // With the same tree on both sides, nothing below can differ.
-        if let (Some(Place::Tree(one)), Some(Place::Tree(two))) = (&old, &new)
+        if let (Some(one), Some(Contents::Tree(two))) = (&old, &new)
             && one == two
         {
             return Ok(());
@@ -200,67 +204,67 @@ impl<'a, 'r> Diff<'a, 'r> {
         if self.levels.len() >= limits::TREE_DEPTH_MAX {
             return Err(BrowseError::TooDeep { path: show(&path) });
         }
-        let children = |place: &Option<Place>| match place {
-            Some(place) => place.children(&self.reading, &path),
-            None => Ok(Vec::new()),
+        let old = old.map_or(Ok(Vec::new()), |tree| self.reading.tree(&path, &tree));
+        let new: Result<Vec<New>, BrowseError> = match (new, &self.live) {
+            (Some(Contents::Tree(tree)), _) => {
+                self.reading.tree(&path, &tree).map(|all| all.into_iter().map(|one| (one, None)).collect())
+            }
+            (Some(Contents::Live(ticket)), Some(live)) => {
+                Ok(live.list(&self.reading, &ticket).into_iter().map(|(one, at)| (one, Some(at))).collect())
+            }
+            _ => Ok(Vec::new()),
         };
-        let (mut old_entries, new_entries) = match (children(&old), children(&new)) {
+        let (mut old, new) = match (old, new) {
             // A directory that cannot be read on one side is skipped, and the others are still compared.
             (Err(error), _) | (_, Err(error)) if error.is_partial() && !self.levels.is_empty() => {
                 self.summary.unreadable.add(None, &error);
                 return Ok(());
             }
-            (old_entries, new_entries) => (old_entries?, new_entries?),
+            (old, new) => (old?, new?),
         };
-        if self.options.without_attachments && path.is_empty() {
-            old_entries.retain(|entry| entry.name != DIRECTORY.as_bytes());
+        if self.without_attachments && path.is_empty() {
+            old.retain(|entry| entry.name != DIRECTORY.as_bytes());
         }
-        let (old_entries, new_entries) =
-            (old_entries.into_iter().peekable(), new_entries.into_iter().peekable());
-        self.levels.push(Level { path, old: (old, old_entries), new: (new, new_entries) });
+        self.levels.push(Level { path, old: old.into_iter().peekable(), new: new.into_iter().peekable() });
         Ok(())
     }
 
-    fn run(mut self) -> Result<DiffSummary, BrowseError> {
+    /// Compares everything in the directories that were descended into.
+    pub fn run(&mut self) -> Result<(), BrowseError> {
         while let Some(level) = self.levels.last_mut() {
-            let order = match (level.old.1.peek(), level.new.1.peek()) {
+            let order = match (level.old.peek(), level.new.peek()) {
                 (None, None) => {
                     self.levels.pop();
                     continue;
                 }
                 (Some(_), None) => std::cmp::Ordering::Less,
                 (None, Some(_)) => std::cmp::Ordering::Greater,
-                (Some(old), Some(new)) => old.name.cmp(&new.name),
+                (Some(old), Some((new, _))) => old.name.cmp(&new.name),
             };
-            let old = if order.is_le() { level.old.1.next() } else { None };
-            let new = if order.is_ge() { level.new.1.next() } else { None };
+            let old = if order.is_le() { level.old.next() } else { None };
+            let new = if order.is_ge() { level.new.next() } else { None };
             let mut path = level.path.clone();
-            if let Some(entry) = old.as_ref().or(new.as_ref()) {
+            if let Some(entry) = old.as_ref().or(new.as_ref().map(|(entry, _)| entry)) {
                 push(&mut path, &entry.name);
             }
-            let (old_parent, new_parent) = (level.old.0.clone(), level.new.0.clone());
             self.reading.check()?;
-            self.pair(&path, old.zip(old_parent), new.zip(new_parent))?;
+            self.pair(&path, old, new)?;
         }
-        Ok(self.summary)
+        Ok(())
     }
 
-    /// Compares two entries with the same name, each with its parent directory.
-    fn pair(
-        &mut self,
-        path: &[u8],
-        old: Option<(Entry, Place)>,
-        new: Option<(Entry, Place)>,
-    ) -> Result<(), BrowseError> {
+    /// Compares two entries with the same name.
+    pub fn pair(&mut self, path: &[u8], old: Option<Entry>, new: Option<New>) -> Result<(), BrowseError> {
         match (&old, &new) {
-            (Some((one, _)), None) => self.emit(path, ChangeKind::Removed, Some(one), None, vec![])?,
+            (Some(one), None) => self.emit(path, ChangeKind::Removed, Some(one), None, vec![])?,
             (None, Some((two, _))) => self.emit(path, ChangeKind::Added, None, Some(two), vec![])?,
-            (Some((one, _)), Some((two, _))) if one.kind != two.kind => {
+            (Some(one), Some((two, _))) if one.kind != two.kind => {
                 self.emit(path, ChangeKind::Type, Some(one), Some(two), vec!["type"])?;
             }
-            (Some((one, _)), Some((two, place))) => {
-                let fields = metadata_changes(one, two, matches!(place, Place::Live(_)));
-                if self.contents_differ(path, one, two, place)? {
+            (Some(one), Some((_, Some(live)))) if self.was_not_entered(one, live) => return Ok(()),
+            (Some(one), Some((two, live))) => {
+                let fields = metadata_changes(one, two, live.is_some());
+                if self.contents_differ(path, one, two, live.as_ref())? {
                     self.emit(path, ChangeKind::Modified, Some(one), Some(two), fields)?;
                 } else if !fields.is_empty() && !self.options.contents_only {
                     self.emit(path, ChangeKind::Metadata, Some(one), Some(two), fields)?;
@@ -268,55 +272,48 @@ impl<'a, 'r> Diff<'a, 'r> {
             }
             (None, None) => return Ok(()),
         }
-        let below = |side: &Option<(Entry, Place)>| match side {
-            Some((entry, place)) if entry.kind == EntryKind::Dir => place.child(entry).map(Some),
-            _ => Ok(None),
-        };
-        let (old, new) = (below(&old)?, self.below_new(below(&new))?);
+        let old = old.filter(|entry| entry.kind == EntryKind::Dir).map(|entry| entry.chunks);
+        let new = new.filter(|(entry, _)| entry.kind == EntryKind::Dir).and_then(|(entry, live)| match live
+            .map(|live| live.next)
+        {
+            None => Some(Contents::Tree(entry.chunks)),
+            Some(Next::Enter(ticket)) => Some(Contents::Live(ticket)),
+            Some(Next::Closed(error)) => {
+                warn(&self.reading, &error);
+                None
+            }
+            Some(Next::Keep(_) | Next::Take) => None,
+        });
         match (&old, &new) {
             (None, None) => Ok(()),
             _ => self.push(path.to_vec(), old, new),
         }
     }
 
-    /// Reports a live directory that cannot be opened, and treats it as empty.
-    fn below_new(&self, place: Result<Option<Place>, BrowseError>) -> Result<Option<Place>, BrowseError> {
-        match place {
-            Err(BrowseError::System(error)) => {
-                warn(&self.reading, &error);
-                Ok(None)
-            }
-            other => other,
-        }
+    /// True for a mount point that the backup left out. Not every snapshot's rules say that it stayed on one
+    /// file system, but its trees do.
+    fn was_not_entered(&self, old: &Entry, live: &LiveEntry) -> bool {
+        let read = || self.reading.repository.read_directory(&old.chunks);
+        old.kind == EntryKind::Dir
+            && old.fault.is_none()
+            && live.stat.is_mount_root()
+            && read().is_ok_and(|(entries, left_out)| entries.is_empty() && left_out.rest)
     }
 
     fn contents_differ(
-        &self,
+        &mut self,
         path: &[u8],
         old: &Entry,
         new: &Entry,
-        place: &Place,
+        live: Option<&LiveEntry>,
     ) -> Result<bool, BrowseError> {
-        match (old.kind, place) {
+        match (old.kind, self.live.as_mut().zip(live)) {
             (EntryKind::Symlink, _) => Ok(old.target != new.target),
             (EntryKind::CharDev | EntryKind::BlockDev, _) => Ok(old.device != new.device),
-            (EntryKind::File, Place::Tree(_)) => {
-                Ok(old.size != new.size || old.chunks != new.chunks || old.holes != new.holes)
-            }
-            (EntryKind::File, Place::Live(dir)) => {
-                if old.size != new.size {
-                    return Ok(true);
-                }
-                if old.mtime == new.mtime && !self.options.read_contents {
-                    return Ok(false);
-                }
-                match has_contents_of(dir, &self.reading, &new.name, path, old) {
-                    Err(BrowseError::System(error)) => {
-                        warn(&self.reading, &error);
-                        Ok(true)
-                    }
-                    is_same => Ok(!is_same?),
-                }
+            (EntryKind::File, _) if old.size != new.size => Ok(true),
+            (EntryKind::File, None) => Ok(old.chunks != new.chunks || old.holes != new.holes),
+            (EntryKind::File, Some((tree, live))) if old.size > 0 => {
+                tree.differs(&self.reading, (path, old), (&new.name, live))
             }
             _ => Ok(false),
         }

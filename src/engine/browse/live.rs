@@ -5,45 +5,113 @@
 //! packs. It ignores inode flags and the names of owners, which depend on the machine.
 
 use std::fs::File;
+use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::FileExt as _;
 use std::path::Path;
+use std::sync::Arc;
 
 use crate::base::ids::ChunkKind;
 use crate::base::limits;
 use crate::base::monitor::Event;
 use crate::browse::error::BrowseError;
 use crate::browse::reading::{Reading, at};
-use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::repo::tree::{Entry, EntryKind};
+use crate::sources::folder::{Folder, OpenFolders};
+use crate::sources::saved::Saved;
+use crate::sources::scanned::{Found, Next, Ticket};
+use crate::sources::walk::Walk;
 use crate::sys::dir::{DirHandle, Listed, scan};
-use crate::sys::error::SysError;
+use crate::sys::error::{SysError, show_path};
+use crate::sys::file::absolute;
 use crate::sys::meta::sparse::next_data;
 use crate::sys::meta::xattrs;
+use crate::sys::stat::Stat;
 
-/// One side of a comparison: a directory of a snapshot, or of the live tree.
-#[derive(Clone)]
-pub enum Place {
-    /// A directory in a snapshot, identified by its tree.
-    Tree(ChunkList),
-    Live(DirHandle),
+/// The live tree as a backup walks it.
+pub(super) struct LiveTree<'a> {
+    pub walk: &'a Walk<'a>,
+    /// The files that need not be read; `None` to read all.
+    pub saved: Option<Saved>,
 }
 
-impl Place {
-    pub fn open(path: &Path) -> Result<Place, BrowseError> {
-        Ok(Place::Live(DirHandle::open_root(path)?))
-    }
+/// Where an entry of the live tree is, and how the walk goes on there.
+pub(super) struct LiveEntry {
+    pub dir: Arc<Folder>,
+    pub stat: Stat,
+    pub next: Next,
+}
 
-    /// The entries, sorted by name.
-    pub fn children(&self, reading: &Reading<'_>, path: &[u8]) -> Result<Vec<Entry>, BrowseError> {
-        match self {
-            Place::Tree(list) => reading.tree(path, list),
-            Place::Live(dir) => reading.check().map(|()| children(dir, reading)),
+impl LiveEntry {
+    /// The entry at `place`, if there is one. A directory is listed through `ticket`; with `follows`, also
+    /// one behind a link.
+    pub fn at(
+        reading: &Reading<'_>,
+        place: &Path,
+        follows: bool,
+        ticket: impl FnOnce() -> Arc<Ticket>,
+    ) -> Option<(Entry, Self)> {
+        let look = || -> Result<(DirHandle, Listed), SysError> {
+            let real = place.canonicalize().ok().filter(|real| follows && real.is_dir());
+            let place = real.unwrap_or_else(|| absolute(place));
+            let Some((parent, name)) = place.parent().zip(place.file_name()) else {
+                let dir = DirHandle::open_root(&place)?;
+                return Ok((dir.clone(), Listed { name: Vec::new(), stat: dir.stat()? }));
+            };
+            let dir = DirHandle::open_way(parent)?;
+            let stat = dir.stat_child(name.as_bytes())?;
+            Ok((dir, Listed { name: name.as_bytes().to_vec(), stat }))
+        };
+        let (dir, listed) = match look() {
+            Ok(found) => found,
+            Err(error) if error.is_not_found() => return None,
+            Err(error) => {
+                warn(reading, &error);
+                return None;
+            }
+        };
+        let stat = listed.stat.clone();
+        let next = if stat.kind == EntryKind::Dir { Next::Enter(ticket()) } else { Next::Take };
+        let entry =
+            if listed.name.is_empty() { Entry::new(b"", &stat) } else { entry_of(&dir, reading, listed) };
+        Some((entry, Self { dir: Arc::new(Folder::new(dir, &OpenFolders::within(0))), stat, next }))
+    }
+}
+
+impl LiveTree<'_> {
+    /// The entries that a backup would take from a directory, sorted by name and without chunks. What cannot
+    /// be read is left out with a warning, as a backup does.
+    pub fn list(&self, reading: &Reading<'_>, ticket: &Ticket) -> Vec<(Entry, LiveEntry)> {
+        let listed = self.walk.take(ticket).and_then(|scanned| Ok((scanned.dir.open()?, scanned)));
+        let Ok((dir, scanned)) = listed.inspect_err(|error| warn(reading, error)) else { return Vec::new() };
+        for (name, why) in &scanned.faults {
+            let path = show_path(&dir.place().path_of(name));
+            reading.monitor.event(Event::Warning(&format!("{path}: {why}")));
         }
+        scanned.dir.rest();
+        let entry = |Found { listed, next, .. }| {
+            let live = LiveEntry { dir: Arc::clone(&scanned.dir), stat: listed.stat.clone(), next };
+            (entry_of(&dir, reading, listed), live)
+        };
+        scanned.entries.into_iter().map(entry).collect()
     }
 
-    pub fn child(&self, entry: &Entry) -> Result<Place, BrowseError> {
-        match self {
-            Place::Tree(_) => Ok(Place::Tree(entry.chunks.clone())),
-            Place::Live(dir) => Ok(Place::Live(dir.open_child(&entry.name)?)),
+    /// True if the live file `name` differs from `old`, at `path` in the snapshot, or cannot be read.
+    pub fn differs(
+        &mut self,
+        reading: &Reading<'_>,
+        (path, old): (&[u8], &Entry),
+        (name, live): (&[u8], &LiveEntry),
+    ) -> Result<bool, BrowseError> {
+        let is_same = live.dir.open().map_err(BrowseError::System).and_then(|dir| {
+            let is_saved = self.saved.as_mut().is_some_and(|saved| saved.has(path, old, &dir, &live.stat));
+            Ok(is_saved || has_contents_of(&dir, reading, name, path, old)?)
+        });
+        match is_same {
+            Err(BrowseError::System(error)) => {
+                warn(reading, &error);
+                Ok(true)
+            }
+            is_same => Ok(!is_same?),
         }
     }
 }

@@ -8,6 +8,7 @@ pub mod cat;
 pub mod choosing;
 pub mod content;
 pub mod diff;
+pub mod diff_live;
 pub mod distinct;
 pub mod dump;
 pub mod error;

@@ -9,12 +9,12 @@ use crate::base::monitor::{Event, Monitor};
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::browse::cat::cat;
-use crate::browse::diff::{Change, ChangeKind, DiffOptions, diff_live, diff_snapshots};
+use crate::browse::diff::{Change, ChangeKind, DiffOptions, diff_snapshots};
+use crate::browse::diff_live::{Live, diff_live};
 use crate::browse::dump::dump;
 use crate::browse::error::BrowseError;
 use crate::browse::find::{FindOptions, find};
 use crate::browse::fixture::{Fixture, SILENT, Spec, noise};
-use crate::browse::live::Place;
 use crate::browse::ls::list;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
@@ -355,12 +355,11 @@ fn the_live_tree_is_compared_by_contents_where_times_differ() {
     // A maintainer's key is enough: no contents are read from the repository.
     let repository = fixture.open_as(Role::Maintainer);
     let mut all = Vec::new();
-    let place = Place::open(&live_dir).unwrap();
     let summary = diff_live(
         &reading(&fixture, &repository),
         &snapshot,
-        &path("live"),
-        place,
+        (&path("live"), &live_dir),
+        Live::AsBackedUp { own: Vec::new() },
         DiffOptions::default(),
         &mut |change| {
             all.push((change.change, change.path, change.fields));

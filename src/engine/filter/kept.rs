@@ -1,7 +1,7 @@
-//! A backup's exclude rules, stored in its snapshot so that `restore --delete` spares excluded files.
+//! A backup's exclude rules, stored in its snapshot so that `restore --delete` spares excluded files and
+//! `diff` does not report them.
 //!
-//! Patterns are stored as they were compiled, with links in their paths already resolved. File systems that
-//! were not entered need no rule, because a restore never deletes on other file systems.
+//! Patterns are stored as they were compiled, with links in their paths already resolved.
 
 use serde::{Deserialize, Serialize};
 
@@ -27,6 +27,8 @@ pub struct Rules {
     nodump: bool,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     xattrs: Vec<String>,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    one_file_system: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -47,10 +49,17 @@ impl Rules {
             larger_than: options.larger_than,
             nodump: options.nodump,
             xattrs: options.xattr_names.clone(),
+            one_file_system: options.one_file_system,
         }
     }
 
+    /// The rules for a restore, which has its own for other file systems: it never deletes there.
     pub fn compile(&self) -> Result<Filter, FilterError> {
+        Self { one_file_system: false, ..self.clone() }.for_walk()
+    }
+
+    /// The rules for walking the sources as the backup did.
+    pub fn for_walk(&self) -> Result<Filter, FilterError> {
         let place: std::sync::Arc<str> = "the snapshot's rules".into();
         let parse =
             |pattern: &Pattern| {
@@ -65,6 +74,7 @@ impl Rules {
             larger_than: self.larger_than,
             nodump: self.nodump,
             xattr_names: self.xattrs.clone(),
+            one_file_system: self.one_file_system,
             ..FilterOptions::default()
         };
         let rules = self.patterns.iter().map(parse).collect::<Result<_, _>>()?;

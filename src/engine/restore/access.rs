@@ -24,6 +24,7 @@ impl Run<'_> {
         }
         let changes = |action| matches!(action, Action::Create | Action::Update);
         let changed = items.list().iter().filter(|item| changes(item.action)).map(|item| item.parent);
+        let changed = changed.chain(self.plan.respellings.iter().map(|one| one.parent));
         let busy: HashSet<u32> = changed.chain(self.plan.deletions.iter().map(|one| one.parent)).collect();
         if root_refuses && busy.contains(&ROOT) {
             match self.target.root().open_up_self(None) {

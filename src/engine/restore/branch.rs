@@ -6,15 +6,15 @@ use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::limits;
 use crate::filter::DirFilter;
 use crate::repo::tree::{Entry, LeftOut};
-use crate::restore::cases;
 use crate::restore::error::RestoreError;
 use crate::restore::items::{Action, Item};
 use crate::restore::options::Overwrite;
 use crate::restore::scope::check_names;
+use crate::restore::spellings;
 use crate::restore::strays::begins_another;
 use crate::restore::walk::{Existing, Frame, Scope, Walk};
 use crate::sys::dir::DirHandle;
-use crate::sys::error::{SysResult, show_path};
+use crate::sys::error::SysResult;
 use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
 use crate::sys::way;
@@ -137,7 +137,7 @@ impl Walk<'_> {
         let dir = self.open(existing).ok().flatten();
         let rules =
             there.and_then(|there| self.rules_inside(above.rules.as_ref(), entries, there, dir.as_ref()));
-        (rules, dir.map(|dir| cases::repeated(&dir, entries)).unwrap_or_default())
+        (rules, dir.map(|dir| spellings::repeated(&dir, entries)).unwrap_or_default())
     }
 
     /// Plans to replace a non-directory with the directory `item`; returns false if that is not allowed.
@@ -148,7 +148,7 @@ impl Walk<'_> {
         }
         self.found.items.get_mut(item).replaces = true;
         if kind == FileKind::Symlink {
-            let path = show_path(&self.path);
+            let path = self.shown(&self.path);
             self.found.warnings.push(format!(
                 "{path} is a link at the target and a directory in the snapshot: the directory replaces \
                 the link, and the link's destination stays as it is"

@@ -109,6 +109,8 @@ impl Run<'_> {
         let mut way = choose_way(&stat, item, is_whole, placements, &found);
         if way == WriteMode::InPlace && is_running(dir, name) {
             way = WriteMode::Beside;
+        } else if stat.is_mount_root() && !dir.is_writable() {
+            way = WriteMode::InPlace;
         }
         self.set_way(number, way);
         if way == WriteMode::InPlace {
@@ -142,7 +144,7 @@ impl Run<'_> {
         let items = &self.plan.items;
         let (_, placements) = items.placements_of(number);
         let holes = items.holes(number);
-        let named = |error| SysError::new("write", items.path(number), error);
+        let named = |error| SysError::new("write", self.path(number), error);
         if self.slot_way(number) == WriteMode::InPlace {
             if reader.size != items.get(number).size || !holes.is_empty() {
                 let file = self.open_slot(dir, number)?;

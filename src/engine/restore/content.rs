@@ -18,6 +18,7 @@ use crate::restore::run::{Run, Slot, WriteMode};
 use crate::restore::schedule::{Job, Schedule, Span};
 use crate::restore::source::SourceError;
 use crate::sys::error::{SysError, SysResult, show_path};
+use crate::sys::habits;
 use crate::sys::target::{TargetDir, content};
 
 /// Shortest run of zeros that becomes a hole with `--sparse`.
@@ -167,30 +168,24 @@ impl<'r> Writer<'r> {
             (None, self.open(number)?)
         };
         let is_new = is_simple || run.slot_way(number) != WriteMode::InPlace;
-        let named = |error| SysError::new("write", items.path(number), error);
+        let named = |error| SysError::new("write", run.path(number), error);
         let holes = items.holes(number);
         let skip_zeros = run.options.sparse && is_new;
-        if is_simple && (skip_zeros || !holes.is_empty()) {
-            content::set_len(&file, item.size).map_err(named)?;
-        }
-        let mut written = 0;
-        for (content_at, bytes) in pieces(items.placements(), group, block) {
-            if let Err(error) = write_content(&file, holes, content_at, bytes, skip_zeros) {
-                if let Some(dir) = &dir {
-                    dir.unlink(items.name(number)).err().iter().for_each(|error| self.run.warn(error));
-                }
-                return Err(named(error).into());
+        let write = || -> SysResult<u64> {
+            if is_simple && (skip_zeros || !holes.is_empty()) {
+                content::set_len(&file, item.size).map_err(named)?;
             }
-            written += bytes.len() as u64;
-        }
-        if let Some(dir) = dir {
-            let wanted = run.wanted(number, true);
-            run.note_metadata(
-                number,
-                &dir.set_file_attributes(items.name(number), &file, &wanted.attributes()),
-            );
-        }
-        Ok(written)
+            let mut written = 0;
+            for (content_at, bytes) in pieces(items.placements(), group, block) {
+                write_content(&file, holes, content_at, bytes, skip_zeros).map_err(named)?;
+                written += bytes.len() as u64;
+            }
+            Ok(written)
+        };
+        Ok(match dir {
+            Some(dir) => run.fill_new(&dir, number, &file, write)?,
+            None => write()?,
+        })
     }
 
     /// Checks a chunk against its id; each chunk of a block is hashed only once.
@@ -246,6 +241,32 @@ impl<'r> Writer<'r> {
 }
 
 impl Run<'_> {
+    /// Completes the new `file` in one step: `write` gives it its contents. Removes it if that fails.
+    pub fn fill_new<T>(
+        &self,
+        dir: &TargetDir,
+        number: u32,
+        file: &File,
+        write: impl FnOnce() -> SysResult<T>,
+    ) -> SysResult<T> {
+        let name = self.plan.items.name(number);
+        let confirm = |written| {
+            if dir.handle().habits().reports_errors_late() {
+                habits::sync_file(file).map_err(|error| dir.handle().error("write", name, error))?;
+            }
+            Ok(written)
+        };
+        let written = write().and_then(confirm);
+        if written.is_err() {
+            self.warn_all(dir.unlink(name).err().into_iter().collect());
+        } else {
+            let wanted = self.wanted(number, true);
+            self.note_metadata(number, &dir.set_file_attributes(name, file, &wanted.attributes()));
+            self.check_mode(dir, number, file);
+        }
+        written
+    }
+
     /// Opens the file of a slot, or creates it.
     pub fn open_slot(&self, dir: &TargetDir, number: u32) -> SysResult<Arc<File>> {
         let items = &self.plan.items;
@@ -257,11 +278,17 @@ impl Run<'_> {
             Arc::clone(slots.entry(number).or_default())
         };
         let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(error) = slot.lost.take() {
+            // Other threads must not finish the file meanwhile.
+            let error = SysError::new("write", self.path(number), error);
+            self.fail(number, &error);
+            return Err(error);
+        }
         if let Some(file) = &slot.file {
             return Ok(Arc::clone(file));
         }
-        let path = items.path(number);
-        let beside = name_beside(&path);
+        slot.needs_sync = needs_sync(dir, slot.way);
+        let beside = name_beside(&items.path(number));
         let name = if slot.way == WriteMode::Beside { beside.as_slice() } else { items.name(number) };
         let file = if slot.begun || slot.way == WriteMode::InPlace {
             let file = match dir.open_existing_for_update(name) {
@@ -282,7 +309,8 @@ impl Run<'_> {
             // Set before `prepare`, so that a failure cannot leave a full-length file without contents
             // behind.
             slot.begun = true;
-            self.prepare(&file, number).map_err(|error| SysError::new("reserve space for", path, error))?;
+            self.prepare(&file, number)
+                .map_err(|error| SysError::new("reserve space for", self.path(number), error))?;
             file
         };
         slot.begun = true;
@@ -313,15 +341,21 @@ impl Run<'_> {
         let items = &self.plan.items;
         let file = self.open_slot(dir, number)?;
         let way = self.slot_way(number);
+        if needs_sync(dir, way) {
+            habits::sync_file(&file).map_err(|error| SysError::new("write", self.path(number), error))?;
+        }
         let wanted = self.wanted(number, way != WriteMode::InPlace);
         let beside = name_beside(&items.path(number));
         let name = if way == WriteMode::Beside { beside.as_slice() } else { items.name(number) };
-        self.note_metadata(number, &dir.set_file_attributes(name, &file, &wanted.attributes()));
+        let mut failed = dir.set_file_attributes(name, &file, &wanted.attributes());
         if way == WriteMode::Beside {
-            dir.clear_forbidding_flags(items.name(number));
-            dir.rename(name, dir, items.name(number), true)
-                .map_err(|error| SysError::new("replace", items.path(number), error.source))?;
+            let (name, wanted) = (items.name(number), self.wanted(number, false));
+            dir.clear_forbidding_flags(name);
+            if let Some(mounted) = dir.put_in_place(&beside, &file, name, &wanted.attributes())? {
+                failed = dir.set_file_attributes(name, &mounted, &wanted.attributes());
+            }
         }
+        self.note_metadata(number, &failed);
         self.slots.lock().unwrap_or_else(PoisonError::into_inner).remove(&number);
         Ok(())
     }
@@ -345,7 +379,7 @@ impl Run<'_> {
             WriteMode::InPlace => {
                 let incomplete = name_incomplete(&path);
                 dir.rename(items.name(number), dir, &incomplete, true).map(|()| {
-                    let (path, incomplete) = (show_path(&path), show_path(&incomplete));
+                    let (path, incomplete) = (show_path(&self.path(number)), show_path(&incomplete));
                     self.note(format!("{path} was only updated in part, and is now called {incomplete}"));
                 })
             }
@@ -387,13 +421,20 @@ fn same_item(placements: &[Placement], one: u32, two: u32) -> bool {
     placements[one as usize].item == placements[two as usize].item
 }
 
+/// Whether only syncing a file in `dir` shows that it was written. One that is updated in place may be
+/// mounted from another file system.
+fn needs_sync(dir: &TargetDir, way: WriteMode) -> bool {
+    way == WriteMode::InPlace || dir.handle().habits().reports_errors_late()
+}
+
 /// Closes files that no thread is writing to.
 fn close_idle(slots: &HashMap<u32, Arc<Mutex<Slot>>>) {
     for slot in slots.values() {
         if let Ok(mut slot) = slot.try_lock()
-            && slot.file.as_ref().is_some_and(|file| Arc::strong_count(file) == 1)
+            && let Some(file) = slot.file.take_if(|file| Arc::strong_count(file) == 1)
+            && slot.needs_sync
         {
-            slot.file = None;
+            slot.lost = habits::sync_file(&file).err();
         }
     }
 }

@@ -1,5 +1,7 @@
-//! Checks files whose size and mtime match the snapshot, but whose ctime is later than the backup: something
-//! may have changed their contents and reset the mtime.
+//! Decides whether a file whose size and modification time match the snapshot has its contents too.
+//!
+//! It has if it is known to be the one that a backup saved (`sources::saved`) or that a restore left
+//! (`receipt`, `journal`). Every other file is compared.
 //!
 //! These files are read during planning, so that the plan is accurate and no data is fetched or warmed up for
 //! files that already match.
@@ -11,24 +13,40 @@ use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::compare::has_holes;
 use crate::restore::error::RestoreError;
 use crate::restore::items::Action;
+use crate::restore::journal::Past;
 use crate::restore::options::Overwrite;
+use crate::restore::receipt::Mark;
 use crate::restore::verify::has_chunk;
-use crate::restore::walk::{Doubt, Walk};
+use crate::restore::walk::{Doubt, Frame, Walk};
 use crate::sys::dir::DirHandle;
 use crate::sys::error::show_path;
 use crate::sys::parallel;
 use crate::sys::stat::Stat;
 
 impl Walk<'_> {
-    /// True if a file that seems to match `entry` has been touched since the backup began. False if the
-    /// snapshot's copy is incomplete, because it cannot be compared.
-    pub(super) fn is_doubtful(&self, entry: &Entry, stat: &Stat) -> bool {
+    /// True if `entry` must be compared before an existing file may count as unchanged. An incomplete copy in
+    /// the snapshot cannot be compared.
+    pub(super) fn needs_proof(&self, entry: &Entry) -> bool {
         entry.kind == EntryKind::File
             && entry.size > 0
             && entry.fault.is_none()
-            && self.options.overwrite == Overwrite::IfChanged
-            && stat.ctime >= self.origin.time
-            && !self.past.is_some_and(|past| past.is_done(&self.path, stat.size, stat.mtime))
+            && matches!(self.options.overwrite, Overwrite::IfChanged | Overwrite::Always)
+    }
+
+    /// True if `stat` in `dir`, at the current path, is known to be what a backup saved as `entry`.
+    pub(super) fn is_saved(&mut self, entry: &Entry, dir: &DirHandle, stat: &Stat) -> bool {
+        let path = self.full_path();
+        self.saved.as_mut().is_some_and(|saved| saved.has(&path, entry, dir, stat))
+    }
+
+    /// True if the file `stat` in `dir`, the directory of `frame`, is known to be what a restore left there.
+    pub(super) fn is_restored(&self, mark: Mark, frame: &Frame, dir: &DirHandle, stat: &Stat) -> bool {
+        let is_finished =
+            |past: &Past| past.is_done(&self.path, stat.size, stat.mtime) && stat.ctime <= past.written;
+        let receipt = self.receipt.as_ref().zip(frame.stat.as_ref());
+        (receipt.is_some_and(|(receipt, above)| receipt.has(mark, above, stat))
+            || self.past.is_some_and(is_finished))
+            && dir.tracks_changes_of(stat)
     }
 
     /// Queues the file `item` in `dir` for comparison. Its placements must already be planned.

@@ -18,6 +18,7 @@ use crate::restore::run::Run;
 use crate::restore::schedule::Schedule;
 use crate::restore::source::Source;
 use crate::restore::summary::RestoreSummary;
+use crate::sys::habits::times::Moment;
 
 /// Executes `plan`, with the options that it was made with.
 pub fn execute(
@@ -46,10 +47,12 @@ pub fn execute(
             return Err(error);
         }
     };
+    let ended = Moment::now();
     if options.sync {
         monitor.event(Event::Stage("synchronising"));
         run.sync_file_systems().map_err(RestoreError::Target)?;
     }
+    run.leave_receipt(ended);
     Ok(run.finish(verified, started))
 }
 
@@ -60,6 +63,7 @@ impl Run<'_> {
         self.monitor.event(Event::Total { files: counts.files, bytes: counts.restore_bytes });
         self.open_up();
         self.delete();
+        self.respell();
         self.check_stopped()?;
         self.make_dirs();
         self.check_stopped()?;

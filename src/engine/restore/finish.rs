@@ -1,14 +1,20 @@
 //! Decides which metadata each entry gets, and sets it with as few system calls as possible.
 
 use std::borrow::Cow;
+use std::fs::File;
+use std::sync::atomic::Ordering;
 
 use crate::repo::tree::EntryKind;
 use crate::restore::items::{Action, Owner, ROOT};
 use crate::restore::run::Run;
-use crate::restore::times::{STEP_MAX_SECONDS, wrong_date};
+use crate::restore::times::wrong_date;
 use crate::restore::trust::CAPABILITY;
+use crate::sys::error::show_path;
+use crate::sys::habits::times::STEP_MAX_SECONDS;
 use crate::sys::meta::acl::mode_without_acl;
 use crate::sys::meta::flags::FORBIDDING;
+use crate::sys::stat::Stat;
+use crate::sys::target::TargetDir;
 use crate::sys::target::attributes::Attributes;
 
 type Pairs<'a> = Cow<'a, [(Vec<u8>, Vec<u8>)]>;
@@ -79,6 +85,22 @@ impl<'a> Run<'a> {
             return Some(Cow::Borrowed(pairs));
         }
         Some(Cow::Owned(pairs.iter().filter(|(name, _)| name != CAPABILITY).cloned().collect()))
+    }
+
+    /// Warns, once, if the file system of the new `file` has dropped its permissions without an error.
+    pub fn check_mode(&self, dir: &TargetDir, number: u32, file: &File) {
+        if dir.handle().habits().keeps_metadata() || self.told_of_modes.load(Ordering::Relaxed) {
+            return;
+        }
+        let wanted = u32::from(self.plan.items.get(number).mode) & 0o777;
+        let Ok(found) = Stat::of_fd(file).map(|stat| stat.mode12 & 0o777) else { return };
+        let is_wider = found & !wanted != 0 && !self.is_incomplete(number);
+        if is_wider && !self.told_of_modes.swap(true, Ordering::Relaxed) {
+            let path = show_path(&self.path(number));
+            self.note(format!(
+                "the file system of {path} does not keep permissions: its mode is {found:o}, not {wanted:o}"
+            ));
+        }
     }
 
     /// Sets the metadata of every restored directory, deepest first, because work inside a directory changes

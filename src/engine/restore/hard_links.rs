@@ -15,7 +15,6 @@ use crate::restore::options::Selection;
 use crate::restore::source::SourceError;
 use crate::restore::walk::{Shared, Walk};
 use crate::sys::dir::DirHandle;
-use crate::sys::error::show_path;
 use crate::sys::stat::Stat;
 
 impl Walk<'_> {
@@ -37,7 +36,7 @@ impl Walk<'_> {
             if known as u64 == u64::from(stat.nlink) {
                 self.found.items.get_mut(item).keeps_links = true;
             } else {
-                let path = show_path(&self.found.items.path(item));
+                let path = self.shown(&self.found.items.path(item));
                 self.found.warnings.push(format!(
                     "{path} has hard links at the target that the snapshot does not have: it becomes a \
                      separate file, and the other links keep their contents"

@@ -372,3 +372,11 @@ impl Deletion {
         path
     }
 }
+
+/// An entry at the target that gets the snapshot's spelling.
+#[derive(Clone, Debug)]
+pub struct Respelling {
+    pub parent: u32,
+    pub listed: Vec<u8>,
+    pub wanted: Vec<u8>,
+}

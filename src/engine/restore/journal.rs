@@ -64,7 +64,7 @@ pub fn begun(options: &RestoreOptions, repository_id: &str) -> Vec<(SnapshotId, 
 }
 
 /// Hashes everything that identifies a restore, except the snapshot.
-fn place(options: &RestoreOptions, repository_id: &str) -> String {
+pub(super) fn place(options: &RestoreOptions, repository_id: &str) -> String {
     use std::os::unix::ffi::OsStrExt as _;
     let absolute = std::path::absolute(&options.target).unwrap_or_else(|_| options.target.clone());
     let Selection { subpath, paths, include, exclude, sample } = &options.selection;
@@ -102,13 +102,16 @@ pub struct Past {
     pub rebooted: bool,
     /// True if the restore created the target itself, or found it empty.
     pub made_target: bool,
+    /// When the journal was last written to.
+    pub written: Timestamp,
 }
 
 impl Past {
     /// Reads the journal at `path`; `None` if there is none, or it is not a journal.
     pub fn read(path: &Path) -> Option<Self> {
         let bytes = file::read_bounded(path, MAX_BYTES).ok()?;
-        Self::parse(&bytes, process::boot_id().as_deref())
+        let written = fs::metadata(path).ok()?.modified().ok()?.into();
+        Some(Self { written, ..Self::parse(&bytes, process::boot_id().as_deref())? })
     }
 
     fn parse(bytes: &[u8], boot: Option<&str>) -> Option<Self> {

@@ -8,12 +8,14 @@ use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::error::RestoreError;
 use crate::restore::items::{Action, Owner, Placement, is_device};
 use crate::restore::options::Overwrite;
+use crate::restore::receipt::mark_of;
 use crate::restore::schedule::BlockRef;
 use crate::restore::source::{PackRef, SourceError};
 use crate::restore::trust::{Distrust, STRIPPED, has_privileges};
 use crate::restore::walk::{Existing, Frame, Shared, Walk};
 use crate::sys::dir::DirHandle;
 use crate::sys::error::show_path;
+use crate::sys::habits::times::may_be_rounded;
 use crate::sys::meta::acl::mode_without_acl;
 use crate::sys::meta::{flags, xattrs};
 use crate::sys::process;
@@ -32,7 +34,10 @@ impl Walk<'_> {
     ) -> Result<(), RestoreError> {
         // If the directory is unreadable, nothing is known about its existing entries.
         let is_closed = matches!(frame.existing, Some(Existing::Closed));
-        let action = match self.action(entry, dir, there.as_ref()) {
+        let is_saved = dir.zip(there.as_ref()).is_some_and(|(dir, stat)| {
+            (self.needs_proof(entry) || !entry.xattrs.is_empty()) && self.is_saved(entry, dir, stat)
+        });
+        let action = match self.action(entry, dir, there.as_ref(), is_saved) {
             _ if is_closed => Action::Update,
             Action::Create | Action::Update if is_way && there.is_some() => Action::Kept,
             action => action,
@@ -81,21 +86,27 @@ impl Walk<'_> {
         {
             self.shared.push(Shared { item, identity, stat });
         }
-        self.plan_contents(item, entry, dir.zip(there))
+        self.plan_contents(item, entry, frame, dir.zip(there).filter(|_| !is_saved))
     }
 
-    /// Places the chunks of a file that must be written, or compared with the `existing` file.
+    /// Places the chunks of a file that must be written, or compared with the `existing` file, which is
+    /// given unless it is known to be the one that was saved.
     fn plan_contents(
         &mut self,
         item: u32,
         entry: &Entry,
+        frame: &Frame,
         existing: Option<(&DirHandle, Stat)>,
     ) -> Result<(), RestoreError> {
         let action = self.found.items.get(item).action;
+        let mark = self.needs_proof(entry).then(|| mark_of(entry));
+        self.found.for_receipt.extend(mark.map(|mark| (item, mark)));
         match (action, existing) {
             _ if entry.kind != EntryKind::File => Ok(()),
             (Action::Create | Action::Update, _) => self.place_contents(item, entry),
-            (Action::Unchanged | Action::Metadata, Some((dir, stat))) if self.is_doubtful(entry, &stat) => {
+            (Action::Unchanged | Action::Metadata, Some((dir, stat)))
+                if mark.is_some_and(|mark| !self.is_restored(mark, frame, dir, &stat)) =>
+            {
                 self.place_contents(item, entry)?;
                 if self.found.items.get(item).action == action {
                     self.doubt(item, dir.clone())
@@ -142,7 +153,7 @@ impl Walk<'_> {
         (!may_go).then(|| format!("{why}, and something in it is excluded; move it away"))
     }
 
-    fn action(&self, entry: &Entry, dir: Option<&DirHandle>, there: Option<&Stat>) -> Action {
+    fn action(&self, entry: &Entry, dir: Option<&DirHandle>, there: Option<&Stat>, is_saved: bool) -> Action {
         let Some(stat) = there else { return Action::Create };
         let may_be_ours = self.past.is_some_and(|past| !past.was_kept(&self.path));
         if self.options.overwrite == Overwrite::Never && !may_be_ours {
@@ -152,13 +163,13 @@ impl Walk<'_> {
             return Action::Create;
         }
         let is_shared = entry.kind == EntryKind::File && entry.hardlink.is_none() && stat.nlink > 1;
-        if is_shared && !self.has_metadata(entry, stat) {
+        if is_shared && !stat.is_mount_root() && !self.has_metadata(entry, stat) {
             // The file is hard-linked at the target but not in the snapshot. Changing its metadata would
             // affect the other names, so recreate it.
             return Action::Create;
         }
         let same = match entry.kind {
-            EntryKind::File => self.is_right(entry, stat),
+            EntryKind::File => self.is_right(entry, dir, stat),
             EntryKind::Symlink => {
                 let target = dir.and_then(|dir| dir.read_link_child(&entry.name).ok());
                 target.is_some() && target == entry.target
@@ -168,19 +179,23 @@ impl Walk<'_> {
         };
         if !same {
             Action::Update
-        } else if self.has_metadata(entry, stat) && !self.may_lack_attributes(entry, stat) {
+        } else if self.has_metadata(entry, stat) && (is_saved || !self.has_attributes(entry)) {
             Action::Unchanged
         } else {
             Action::Metadata
         }
     }
 
-    /// True if a file's contents are up to date, judging by size and modification time.
-    fn is_right(&self, entry: &Entry, stat: &Stat) -> bool {
+    /// True if a file's contents may be up to date, judging by size and modification time.
+    fn is_right(&self, entry: &Entry, dir: Option<&DirHandle>, stat: &Stat) -> bool {
         if self.options.verify {
             return false;
         }
-        let fits = stat.size == entry.size && stat.mtime == entry.mtime;
+        let is_rounded = || {
+            let rounds = dir.is_some_and(|dir| !dir.habits().keeps_metadata());
+            rounds && self.needs_proof(entry) && may_be_rounded(stat.mtime, entry.mtime)
+        };
+        let fits = stat.size == entry.size && (stat.mtime == entry.mtime || is_rounded());
         if self.past.is_some_and(|past| past.is_done(&self.path, stat.size, stat.mtime)) {
             return fits;
         }
@@ -188,10 +203,9 @@ impl Walk<'_> {
         fits && self.options.overwrite != Overwrite::Always && !rebooted
     }
 
-    /// True if ACLs, capabilities or other attributes of `entry` may have been removed since the backup.
-    /// `stat` does not show them, so this relies on the ctime.
-    fn may_lack_attributes(&self, entry: &Entry, stat: &Stat) -> bool {
-        self.options.xattrs && !entry.xattrs.is_empty() && stat.ctime >= self.origin.time
+    /// True if `entry` gets ACLs, capabilities or other attributes, which a file's metadata does not show.
+    fn has_attributes(&self, entry: &Entry) -> bool {
+        self.options.xattrs && !entry.xattrs.is_empty()
     }
 
     fn has_metadata(&self, entry: &Entry, stat: &Stat) -> bool {

@@ -15,7 +15,6 @@
 
 mod access;
 mod branch;
-mod cases;
 pub mod cold;
 mod compare;
 mod content;
@@ -41,6 +40,7 @@ pub mod options;
 mod outcome;
 pub mod owners;
 pub mod plan;
+mod receipt;
 mod remnants;
 mod report;
 pub mod repository;
@@ -51,6 +51,7 @@ mod scope;
 mod selection;
 pub mod source;
 mod spared;
+mod spellings;
 mod strays;
 pub mod summary;
 mod times;

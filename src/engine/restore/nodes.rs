@@ -164,12 +164,9 @@ impl Run<'_> {
         match item.kind {
             EntryKind::File => {
                 let file = dir.create_file(name)?;
-                if item.size > 0 {
-                    content::set_len(&file, item.size)
-                        .map_err(|error| SysError::new("set the length of", items.path(number), error))?;
-                }
-                self.note_metadata(number, &dir.set_file_attributes(name, &file, &wanted.attributes()));
-                return Ok(());
+                let named = |error| SysError::new("set the length of", self.path(number), error);
+                let lengthen = || if item.size > 0 { content::set_len(&file, item.size) } else { Ok(()) };
+                return self.fill_new(dir, number, &file, || lengthen().map_err(named));
             }
             EntryKind::Symlink => {
                 dir.make_symlink(name, extra.and_then(|extra| extra.target.as_deref()).unwrap_or_default())?;
@@ -216,8 +213,11 @@ impl Run<'_> {
         let from = dirs.get(items.get(first).parent)?;
         let dir = dirs.get(items.get(number).parent)?;
         let (name, first_name) = (items.name(number), items.name(first));
-        if let Some(present) = dir.look(name)? {
-            if from.look(first_name)?.is_some_and(|stat| stat.is_same_file(&present)) {
+        // Whatever has the name of a new link was made by this restore, under another spelling.
+        let is_new = items.get(number).action == Action::Create;
+        if !is_new && let Some(present) = dir.look(name)? {
+            // FUSE may give different files one inode number.
+            if present.nlink > 1 && from.look(first_name)?.is_some_and(|stat| stat.is_same_file(&present)) {
                 return Ok(false);
             }
             self.clear_way(&dir, name)?;
@@ -252,14 +252,9 @@ impl Run<'_> {
             return self.make_node(dir, number);
         }
         let (mut contents, _) = from.handle().open_regular_child(items.name(first))?;
-        let mut file = dir.create_file(name)?;
-        if let Err(error) = io::copy(&mut contents, &mut file) {
-            dir.unlink(name)?;
-            return Err(SysError::new("write", items.path(number), error));
-        }
-        let wanted = self.wanted(number, true);
-        self.note_metadata(number, &dir.set_file_attributes(name, &file, &wanted.attributes()));
-        Ok(())
+        let file = dir.create_file(name)?;
+        let named = |error| SysError::new("write", self.path(number), error);
+        self.fill_new(dir, number, &file, || io::copy(&mut contents, &mut &file).map(drop).map_err(named))
     }
 }
 

@@ -15,6 +15,7 @@ use crate::repo::tree::EntryKind;
 use crate::restore::error::InUse;
 use crate::restore::items::Action;
 use crate::restore::plan::RestorePlan;
+use crate::restore::summary::at_target;
 use crate::sys::error::show_path;
 use crate::sys::exact_path::path_of;
 use crate::text::escape::shell;
@@ -55,7 +56,7 @@ pub fn find(plan: &RestorePlan) -> Vec<InUse> {
     let describe = |(log, main): (Vec<u8>, Vec<u8>)| {
         let what = format!(
             "{} may have the newest changes of a database, and would be applied to the restored file",
-            show_path(&log)
+            show_path(&at_target(&plan.target, &log))
         );
         let file = plan.target.join(OsStr::from_bytes(main.strip_prefix(b"/").unwrap_or(&main)));
         let next = if file.exists() {

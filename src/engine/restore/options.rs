@@ -35,8 +35,8 @@ const REMOTE_WORKERS_MAX: usize = 8;
 pub enum Overwrite {
     /// Keep existing files.
     Never,
-    /// Keep files whose size and modification time match and that have not been touched since the backup.
-    /// Compare the others and write the differences.
+    /// Keep files that are known to be the ones that were saved or restored. Compare the others and write the
+    /// differences.
     #[default]
     IfChanged,
     /// Keep files whose size and modification time match; otherwise write the differences.

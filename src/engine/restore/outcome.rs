@@ -10,9 +10,11 @@ use std::time::Instant;
 use crate::base::error_kind::chain;
 use crate::repo::tree::EntryKind;
 use crate::restore::items::Action;
+use crate::restore::receipt::Receipt;
 use crate::restore::run::Run;
 use crate::restore::summary::{Failure, RestoreSummary, SCHEMA};
 use crate::sys::error::{SysResult, show_path};
+use crate::sys::habits::times::Moment;
 use crate::sys::mounts::{Mount, Mounts};
 
 impl Run<'_> {
@@ -42,6 +44,23 @@ impl Run<'_> {
             }
         }
         Ok(())
+    }
+
+    /// Records which files are as in the snapshot; the last change was made before `ended`.
+    pub fn leave_receipt(&self, ended: Moment) {
+        let (items, marks) = (&self.plan.items, &self.plan.for_receipt);
+        if marks.is_empty() || !self.target.root().handle().habits().tracks_changes() {
+            return;
+        }
+        let is_right = |number: u32| {
+            let is_left = matches!(items.get(number).action, Action::Kept | Action::Refuse | Action::Lost);
+            !is_left && !self.has_failed(number)
+        };
+        let files = marks.iter().filter(|(number, _)| is_right(*number));
+        let files = files.map(|(number, mark)| (items.get(*number).parent, *mark));
+        let mut dirs = self.dirs();
+        let look = |number| dirs.get(number).and_then(|dir| dir.handle().stat()).ok();
+        Receipt::write((self.options, &self.source.repository_id()), ended, files, look);
     }
 
     /// Removes the journal and returns the summary.

@@ -8,11 +8,12 @@ use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::cold::{self, ColdCounts, ColdPack};
 use crate::restore::error::RestoreError;
 use crate::restore::guard::{Guards, Refusal};
-use crate::restore::items::{Action, Deletion, Item, Items};
+use crate::restore::items::{Action, Deletion, Item, Items, Respelling};
 use crate::restore::journal::{self, Past};
 use crate::restore::marks::Marks;
 use crate::restore::options::RestoreOptions;
 use crate::restore::owners::Resolver;
+use crate::restore::receipt::Mark;
 use crate::restore::schedule::{BlockRef, Schedule};
 use crate::restore::source::{Origin, PackRef, Source};
 use crate::restore::summary::Incomplete;
@@ -33,6 +34,9 @@ pub struct RestorePlan {
     pub(in crate::restore) blocks: Vec<BlockRef>,
     pub(in crate::restore) schedule: Schedule,
     pub(in crate::restore) deletions: Vec<Deletion>,
+    pub(in crate::restore) respellings: Vec<Respelling>,
+    /// The files for the receipt, by item number.
+    pub(in crate::restore) for_receipt: Vec<(u32, Mark)>,
     /// Item numbers of (log, database) for each database being updated.
     pub(in crate::restore) logs: Vec<(u32, u32)>,
     /// The snapshot directory that becomes the target, if the restore creates the target. An existing target
@@ -135,6 +139,8 @@ pub fn plan(
         blocks,
         schedule,
         deletions,
+        respellings: found.respellings,
+        for_receipt: found.for_receipt,
         logs: found.logs,
         root: root.filter(|_| makes_target),
         makes_target,

@@ -9,6 +9,7 @@ use crate::repo::tree::EntryKind;
 use crate::restore::cold::ColdCounts;
 use crate::restore::items::Action;
 use crate::restore::plan::{RestorePlan, SCHEMA};
+use crate::restore::summary::Failure;
 
 impl Serialize for RestorePlan {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -31,6 +32,11 @@ impl Serialize for RestorePlan {
 }
 
 impl RestorePlan {
+    /// The whole path of an entry that the plan names, for messages.
+    pub fn place_of(&self, entry: &Failure) -> String {
+        entry.place(&self.target)
+    }
+
     /// Calls `see` for every entry that is not up to date, with its path, the planned action, and the reason
     /// if it is not restored.
     pub fn each(&self, mut see: impl FnMut(&[u8], Action, Option<&str>)) {

@@ -1,13 +1,13 @@
 //! Reads a repository and its index for restores.
 
 use std::ops::Range;
+use std::path::PathBuf;
 
 use bytes::Bytes;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::secret::Secret32;
-use crate::base::time::Clock as _;
 use crate::chunker::Chunker;
 use crate::index::rows::{Location, PackRow};
 use crate::pack::reader::chunk_id;
@@ -17,7 +17,6 @@ use crate::repo::tree::{ChunkList, Entry, LeftOut, decode_directory};
 use crate::restore::source::{Origin, PackRef, Source, SourceError};
 use crate::store::archive::{WarmUp, Warmth};
 use crate::store::error::StoreError;
-use crate::sys::clock::SystemClock;
 
 impl From<ReadError> for SourceError {
     fn from(error: ReadError) -> Self {
@@ -100,6 +99,10 @@ impl Source for RepositorySource<'_> {
         self.repository.warm_up(&names(packs), how).map_err(|error| cold_error("warmed up", error))
     }
 
+    fn state_dir(&self) -> Option<PathBuf> {
+        Some(self.repository.repository().state_dir())
+    }
+
     fn chunk_id(&self, plain: &[u8]) -> ChunkId {
         chunk_id(&self.key, plain)
     }
@@ -131,13 +134,10 @@ pub fn origin_of(snapshot: &Snapshot) -> Result<Origin, SourceError> {
         .root
         .read()
         .ok_or_else(|| SourceError::damage(format!("snapshot {} has no root tree", snapshot.id)))?;
-    // A wrong clock, or a time set by the user, must not make changes look older than the backup.
-    let time = Some(snapshot.time.min(snapshot.finished)).filter(|time| *time <= SystemClock.now());
     Ok(Origin {
         snapshot: snapshot.id,
         root,
         sources: snapshot.sources.clone(),
         missing: snapshot.missing.clone(),
-        time: time.unwrap_or_default(),
     })
 }

@@ -16,7 +16,7 @@ use crate::restore::options::RestoreOptions;
 use crate::restore::owners::{Ids, Resolver};
 use crate::restore::plan::RestorePlan;
 use crate::restore::source::Source;
-use crate::restore::summary::Failure;
+use crate::restore::summary::{Failure, at_target};
 use crate::sys::error::SysError;
 use crate::sys::target::{OpenedUp, Target};
 use crate::sys::{parallel, process};
@@ -43,6 +43,10 @@ pub struct Slot {
     pub file: Option<Arc<File>>,
     /// True once the file was created or written to.
     pub begun: bool,
+    /// True if only syncing the file shows whether it was written.
+    pub needs_sync: bool,
+    /// The error of a file that had to be closed in between.
+    pub lost: Option<io::Error>,
 }
 
 pub type Slots = Mutex<HashMap<u32, Arc<Mutex<Slot>>>>;
@@ -104,6 +108,8 @@ pub struct Run<'a> {
     pub right: Vec<AtomicBool>,
     /// Entries that lack some of their metadata.
     pub incomplete: Mutex<Reasons>,
+    /// True once the user knows that the target drops permissions.
+    pub told_of_modes: AtomicBool,
     /// Strays that could not be deleted.
     pub undeleted: Mutex<Vec<Failure>>,
     pub(super) monitor: &'a dyn Monitor,
@@ -154,6 +160,7 @@ impl<'a> Run<'a> {
             opened: Mutex::default(),
             right: items.list().iter().map(|_| AtomicBool::new(false)).collect(),
             incomplete: Mutex::default(),
+            told_of_modes: AtomicBool::new(false),
             undeleted: Mutex::default(),
             monitor,
             interrupt,
@@ -248,6 +255,11 @@ impl<'a> Run<'a> {
 
     pub fn warn_all(&self, errors: Vec<SysError>) {
         errors.iter().for_each(|error| self.warn(error));
+    }
+
+    /// The whole path of an entry, for messages.
+    pub fn path(&self, number: u32) -> Vec<u8> {
+        at_target(&self.plan.target, &self.plan.items.path(number))
     }
 
     /// True if the plan updates an existing entry.

@@ -6,10 +6,10 @@
 
 use crate::repo::lookup::{Found as Place, LookupError, look_up};
 use crate::repo::tree::{Entry, EntryKind, LeftOut};
-use crate::restore::cases;
 use crate::restore::error::RestoreError;
 use crate::restore::items::ROOT;
 use crate::restore::source::SourceError;
+use crate::restore::spellings;
 use crate::restore::walk::{Existing, Frame, Scope, Walk};
 use crate::sys::error::show_path;
 use crate::sys::path::check_name;
@@ -54,7 +54,7 @@ impl Walk<'_> {
             item: ROOT,
             tree: tree.clone().unwrap_or_default(),
             entries: Vec::new().into_iter(),
-            repeated: self.root.as_ref().map(|root| cases::repeated(root, &entries)).unwrap_or_default(),
+            repeated: self.root.as_ref().map(|root| spellings::repeated(root, &entries)).unwrap_or_default(),
             existing: self.root.clone().map(Existing::Open),
             base: self.root.clone(),
             rules: self.rules_at_start(&entries, stat.as_ref()),

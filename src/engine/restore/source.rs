@@ -1,12 +1,12 @@
 //! The parts of a repository that a restore needs, as a trait, so that tests can simulate damage.
 
 use std::ops::Range;
+use std::path::PathBuf;
 
 use bytes::Bytes;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, PackName, SnapshotId};
-use crate::base::time::Timestamp;
 use crate::chunker::Chunker;
 use crate::index::rows::Location;
 use crate::repo::tree::{ChunkList, Entry, LeftOut};
@@ -39,6 +39,10 @@ pub struct PackRef {
 
 pub trait Source: Sync {
     fn repository_id(&self) -> String;
+    /// The repository's state directory on this machine, where backups record what they have saved.
+    fn state_dir(&self) -> Option<PathBuf> {
+        None
+    }
     /// The entries of the tree in `list`, sorted by name and checked.
     fn tree(&self, list: &ChunkList) -> Result<Vec<Entry>, SourceError>;
     /// The entries of a directory, and the names that the backup left out.
@@ -91,6 +95,4 @@ pub struct Origin {
     pub sources: Vec<String>,
     /// Sources that the backup could not reach.
     pub missing: Vec<String>,
-    /// When the backup began. Files unchanged since then still match what the backup read.
-    pub time: Timestamp,
 }

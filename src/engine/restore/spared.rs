@@ -8,7 +8,6 @@ use crate::restore::items::Action;
 use crate::restore::marks::Held;
 use crate::restore::walk::{Frame, Scope, Walk};
 use crate::sys::dir::DirHandle;
-use crate::sys::error::show_path;
 use crate::sys::stat::Stat;
 
 impl Walk<'_> {
@@ -73,6 +72,7 @@ impl Walk<'_> {
     }
 
     fn warn_left(&mut self, held: Held) {
-        self.found.warnings.push(format!("{} is left as it is: {}", show_path(&self.path), held.why()));
+        let path = self.shown(&self.path);
+        self.found.warnings.push(format!("{path} is left as it is: {}", held.why()));
     }
 }

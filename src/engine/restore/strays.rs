@@ -13,8 +13,9 @@ use crate::repo::tree::{Entry, LeftOut};
 use crate::restore::error::RestoreError;
 use crate::restore::items::Deletion;
 use crate::restore::scope::is_below;
+use crate::restore::summary::at_target;
 use crate::restore::walk::{Frame, Walk};
-use crate::sys::dir::{DirHandle, Listed, scan};
+use crate::sys::dir::{DirHandle, Listed, Name, scan};
 use crate::sys::error::show_path;
 use crate::sys::stat::{FileKind, Stat};
 
@@ -63,7 +64,16 @@ impl Walk<'_> {
             let path = [&self.path, &b"/"[..], &found.name].concat();
             self.patterns.excludes(&path, found.kind.is_none_or(|kind| kind == FileKind::Dir));
         }
-        names.retain(|found| !is_known(&found.name) && !left_out.covers(&found.name));
+        let is_stray = |found: &Name| !is_known(&found.name) && !left_out.covers(&found.name);
+        if !names.iter().any(is_stray) {
+            return Ok(());
+        }
+        let Some(respelled) = self.plan_respellings(item, (&dir, &names), (entries, left_out)) else {
+            let path = self.shown(&self.path);
+            self.spare(&format!("{path} has entries of the snapshot under other spellings"));
+            return Ok(());
+        };
+        names.retain(|found| is_stray(found) && !respelled.contains(&found.name));
         if names.is_empty() {
             return Ok(());
         }
@@ -189,7 +199,7 @@ impl Walk<'_> {
     fn warn_of_boundary(&mut self, boundary: usize) {
         let (path, is_told) = &mut self.boundaries[boundary];
         if !std::mem::replace(is_told, true) {
-            let path = show_path(path);
+            let path = show_path(&at_target(&self.options.target, path));
             self.found.warnings.push(format!(
                 "{path} is another file system, so nothing is deleted there; restore it by its own path \
                  to delete there too"

@@ -1,5 +1,8 @@
 //! The result of a restore. Serialises as `lifeboat.restore/1`.
 
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::Path;
+
 use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
@@ -17,6 +20,20 @@ pub struct Failure {
     pub why: String,
     /// True if the cause is damage to the repository.
     pub damage: bool,
+}
+
+impl Failure {
+    /// The whole path, for messages.
+    pub fn place(&self, target: impl AsRef<Path>) -> String {
+        let target = show_path(target.as_ref().as_os_str().as_bytes());
+        if self.path == "/" { target } else { format!("{}{}", target.trim_end_matches('/'), self.path) }
+    }
+}
+
+/// The whole path of `below`, a path below `target` that is empty or starts with `/`.
+pub(super) fn at_target(target: &Path, below: &[u8]) -> Vec<u8> {
+    let target = target.as_os_str().as_bytes();
+    [target.strip_suffix(b"/").filter(|_| !below.is_empty()).unwrap_or(target), below].concat()
 }
 
 #[derive(Clone, Debug, Serialize)]

@@ -13,12 +13,11 @@ use crate::base::time::Timestamp;
 use crate::restore::items::{Action, ROOT};
 use crate::restore::run::Run;
 use crate::sys::error::show_path;
+use crate::sys::habits::times::STEP_MAX_SECONDS;
 use crate::text::format::rfc3339;
 
 /// Unix times that every file system can store, from 1980-01-02 (FAT) to 2038-01-18 (32 bits).
 const EVERYWHERE: RangeInclusive<i64> = 315_619_200..=2_147_385_600;
-/// The coarsest timestamp resolution: two seconds, on FAT.
-pub const STEP_MAX_SECONDS: u64 = 2;
 
 /// The limits of one file system.
 struct Known {
@@ -69,7 +68,7 @@ impl Run<'_> {
             if wanted.nanos != 0 && !std::mem::replace(&mut system.fractions, true) {
                 known_fractions += 1;
                 if wanted != found {
-                    let path = show_path(&items.path(number));
+                    let path = show_path(&self.path(number));
                     let (wanted, found) = (rfc3339(wanted), rfc3339(found));
                     self.note(format!(
                         "the file system of {path} drops fractions of a second: its time is {found}, \

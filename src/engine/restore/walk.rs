@@ -13,18 +13,20 @@ use crate::filter::{DirFilter, Filter};
 use crate::repo::links::FileIdentity;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 use crate::restore::error::RestoreError;
-use crate::restore::items::{Action, Deletion, Items, ROOT, is_device};
+use crate::restore::items::{Action, Deletion, Items, ROOT, Respelling, is_device};
 use crate::restore::journal::Past;
 use crate::restore::marks::Marks;
 use crate::restore::options::{RestoreOptions, Sample};
 use crate::restore::owners::Resolver;
+use crate::restore::receipt::{Mark, Receipt};
 use crate::restore::schedule::BlockRef;
 use crate::restore::selection::{Patterns, Verdict};
 use crate::restore::source::{Origin, PackRef, Source};
-use crate::restore::summary::Incomplete;
+use crate::restore::summary::{Incomplete, at_target};
 use crate::restore::trust::{REMOVED_KEY, Withheld};
+use crate::sources::saved::Saved;
 use crate::sys::dir::DirHandle;
-use crate::sys::error::{SysError, SysResult};
+use crate::sys::error::{SysError, SysResult, show_path};
 use crate::sys::path::Place;
 use crate::sys::process;
 use crate::sys::stat::Stat;
@@ -45,6 +47,9 @@ pub struct Found {
     pub blocks: Vec<BlockRef>,
     /// Strays to be removed.
     pub deletions: Vec<Deletion>,
+    pub respellings: Vec<Respelling>,
+    /// The files for the receipt, by item number.
+    pub for_receipt: Vec<(u32, Mark)>,
     /// Item numbers of (log, database) for each database being updated.
     pub logs: Vec<(u32, u32)>,
     /// Warnings to read before agreeing to the plan.
@@ -132,6 +137,8 @@ pub struct Walk<'a> {
     pub(super) marks: &'a Marks<'a>,
     pub(super) withheld: Withheld,
     pub(super) past: Option<&'a Past>,
+    pub(super) saved: Option<Saved>,
+    pub(super) receipt: Option<Receipt>,
     pub(super) patterns: Patterns,
     pub(super) resolver: Resolver,
     pub(super) monitor: &'a dyn Monitor,
@@ -177,6 +184,8 @@ impl<'a> Walk<'a> {
             marks,
             withheld,
             past,
+            saved: source.state_dir().as_deref().map(Saved::new),
+            receipt: root.as_ref().and_then(|_| Receipt::read(options, &source.repository_id())),
             patterns: Patterns::new(&options.selection)?,
             resolver: Resolver::new(&options.owners),
             monitor,
@@ -331,6 +340,11 @@ impl<'a> Walk<'a> {
         let item = self.found.items.push(parent, entry, Action::Refuse)?;
         self.refuse(item, chain(error));
         Ok(())
+    }
+
+    /// The whole path of `below`, a path below the target, for messages.
+    pub(super) fn shown(&self, below: &[u8]) -> String {
+        show_path(&at_target(&self.options.target, below))
     }
 
     pub(super) fn refuse(&mut self, item: u32, why: impl Into<String>) {

@@ -1,7 +1,7 @@
 //! A store in a directory: an object is a file, its key the path beneath the root.
 //!
 //! Objects are written in `tmp/`, made durable, and then renamed into place, so a process killed at any
-//! moment leaves a whole object or nothing. There are no locks: a create is a rename that never overwrites.
+//! moment leaves a whole object or nothing. A create is a rename that never overwrites.
 //! Everything is private to the owner of the root (0700 and 0600), no matter who writes it. If the root is
 //! group-writable, the group gets access too. Nothing beneath the root is trusted, so links are never
 //! followed.
@@ -28,6 +28,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::dir::scan;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::file::sync_dir;
+use crate::sys::habits;
 use crate::sys::stat::{FileKind, Stat};
 use crate::sys::target::shared::Sharing;
 use crate::sys::target::{Target, TargetDir};
@@ -204,7 +205,9 @@ impl Inner {
         let draft = draft.as_bytes();
         let mut file = tmp.create_file(draft)?;
         self.sharing.adopt(&file, false);
-        let written = file.write_all(body).and_then(|()| file.sync_data());
+        let written = file.write_all(body).and_then(|()| habits::sync_file(&file));
+        // Some shares cannot rename a file that is open.
+        drop(file);
         let placed = written
             .map_err(|error| tmp.handle().error("write", draft, error))
             .and_then(|()| tmp.rename(draft, &folder, leaf.as_bytes(), replace));
@@ -224,12 +227,6 @@ impl Inner {
         match source.raw_os_error().map(Errno::from_raw_os_error) {
             // A parent directory was removed during the write. Do not report this as a missing object.
             Some(Errno::NOENT) => StoreError::Io { location, key: key.to_string(), action: "write", source },
-            Some(Errno::OPNOTSUPP) => StoreError::Unsupported {
-                location,
-                why: "this file system can neither rename without replacing nor make hard links; \
-                      keep the repository on another one"
-                    .into(),
-            },
             _ => self.error(key.as_str(), "write", source),
         }
     }

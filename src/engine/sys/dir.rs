@@ -8,12 +8,13 @@ use std::io;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 use rustix::fs::{AtFlags, Mode, OFlags, RawDir, SeekFrom};
 use rustix::io::Errno;
 
 use crate::sys::error::{SysError, SysResult};
+use crate::sys::habits::Habits;
 use crate::sys::open;
 use crate::sys::path::{Place, check_name};
 use crate::sys::stat::{FileKind, Stat};
@@ -31,6 +32,7 @@ struct Inner {
     place: Place,
     /// Guards the descriptor's shared read position. True if it needs rewinding.
     reading: Mutex<bool>,
+    habits: OnceLock<Habits>,
 }
 
 /// A name in a directory, with the information that listing provides.
@@ -93,7 +95,7 @@ impl DirHandle {
     }
 
     pub(in crate::sys) fn from_fd(fd: OwnedFd, place: Place) -> Self {
-        Self(Arc::new(Inner { fd, place, reading: Mutex::new(false) }))
+        Self(Arc::new(Inner { fd, place, reading: Mutex::new(false), habits: OnceLock::new() }))
     }
 
     /// The descriptor itself, unless another clone shares it.
@@ -142,13 +144,15 @@ impl DirHandle {
         Stat::of_fd(self).map_err(|error| SysError::new("look at", self.path(), error))
     }
 
-    /// Whether this is a FUSE file system, whose inode numbers may be synthetic.
-    pub fn is_served_by_program(&self) -> bool {
-        /// `FUSE_SUPER_MAGIC` (include/uapi/linux/magic.h).
-        const FUSE: u64 = 0x6573_5546;
-        // The field's type differs between architectures.
-        #[allow(clippy::unnecessary_cast)]
-        rustix::fs::fstatfs(self).is_ok_and(|found| found.f_type as u64 == FUSE)
+    /// What this directory's file system can be relied on for.
+    pub fn habits(&self) -> Habits {
+        *self.0.habits.get_or_init(|| Habits::of(self))
+    }
+
+    /// Whether inode number and change time reveal every change of the entry `stat` in this directory. A file
+    /// that is mounted here lies on a file system of its own, of which nothing is known.
+    pub fn tracks_changes_of(&self, stat: &Stat) -> bool {
+        self.habits().tracks_changes() && !stat.is_mount_root()
     }
 
     /// The names in this directory without `.` and `..`, sorted bytewise.

@@ -13,6 +13,7 @@ use memmap2::{Mmap, UncheckedAdvice};
 
 use crate::base::saved;
 use crate::sys::error::{SysError, SysResult, show_path};
+use crate::sys::habits;
 
 /// The largest file that is kept in memory if it cannot be copied.
 const MEMORY_MAX_BYTES: u64 = 512 << 20;
@@ -24,7 +25,7 @@ pub fn atomic_write(path: &Path, bytes: &[u8]) -> SysResult<()> {
 
 /// Like [`atomic_write`], with contents that `fill` writes piece by piece. If it fails, `path` is unchanged.
 pub fn atomic_write_with(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()>) -> SysResult<()> {
-    atomic_replace(path, |file| fill(file).and_then(|()| file.sync_all()))?;
+    atomic_replace(path, |file| fill(file).and_then(|()| habits::sync_file(file)))?;
     sync_dir(parent_of(path))
 }
 
@@ -42,7 +43,7 @@ pub fn atomic_replace(path: &Path, fill: impl FnOnce(&mut File) -> io::Result<()
 pub fn create_private(path: &Path, bytes: &[u8]) -> SysResult<()> {
     let failed = |error| SysError::at("create", path, error);
     let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path).map_err(failed)?;
-    if let Err(error) = file.write_all(bytes).and_then(|()| file.sync_all()) {
+    if let Err(error) = file.write_all(bytes).and_then(|()| habits::sync_file(&file)) {
         // Best-effort clean-up of the file just created; the original error is reported.
         let _ = fs::remove_file(path);
         return Err(failed(error));
@@ -52,12 +53,8 @@ pub fn create_private(path: &Path, bytes: &[u8]) -> SysResult<()> {
 
 /// Makes renames, creations and removals in the directory `path` durable.
 pub fn sync_dir(path: &Path) -> SysResult<()> {
-    let synced = File::open(path).and_then(|dir| dir.sync_all());
-    match synced {
-        // Some file systems cannot sync a directory, and need not.
-        Err(error) if error.raw_os_error() == Some(libc::EINVAL) => Ok(()),
-        result => result.map_err(|error| SysError::at("sync the directory", path, error)),
-    }
+    let synced = File::open(path).and_then(habits::sync_directory);
+    synced.map_err(|error| SysError::at("sync the directory", path, error))
 }
 
 /// Makes everything written to the file system of `path` durable.

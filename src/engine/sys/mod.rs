@@ -18,6 +18,7 @@ pub mod disk;
 pub mod error;
 pub mod exact_path;
 pub mod file;
+pub mod habits;
 pub mod holders;
 pub mod home;
 pub mod http;

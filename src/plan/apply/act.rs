@@ -292,7 +292,12 @@ impl Shared<'_> {
             context.operator.note(&format!("{}: {warning}", step.id));
         }
         for entry in summary.incomplete.iter().take(LISTED_MAX) {
-            context.operator.note(&format!("{}: {} is incomplete: {}", step.id, entry.path, entry.why));
+            context.operator.note(&format!(
+                "{}: {} is incomplete: {}",
+                step.id,
+                entry.place(&summary.target),
+                entry.why
+            ));
         }
         if summary.incomplete_count > 0 {
             let entries = summary.incomplete_count;
@@ -343,7 +348,7 @@ fn judge(summary: &RestoreSummary) -> Result<(), StepError> {
         .iter()
         .chain(&summary.refusals)
         .take(LISTED_MAX)
-        .map(|failure| format!("{}: {}", failure.path, failure.why))
+        .map(|failure| format!("{}: {}", failure.place(&summary.target), failure.why))
         .collect();
     let count = summary.failed.len() as u64 + summary.refused;
     if count == 0 {

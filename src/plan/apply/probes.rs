@@ -7,8 +7,8 @@ use std::path::Path;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::browse::diff::{Change, ChangeKind, DiffOptions, diff_live};
-use crate::browse::live::Place;
+use crate::browse::diff::{Change, ChangeKind, DiffOptions};
+use crate::browse::diff_live::{Live, diff_live};
 use crate::browse::path::SnapPath;
 use crate::browse::pipe::with_contents;
 use crate::browse::reading::root_of;
@@ -191,7 +191,7 @@ fn compare(
             let exclude = [exclude, &["/.lifeboat".to_owned()]].concat();
             // Invalid patterns were rejected when the plan was built.
             let excluded = Patterns::new(&exclude).unwrap_or_default();
-            let options = DiffOptions { contents_only: true, read_contents: true, without_attachments: true };
+            let options = DiffOptions { contents_only: true };
             let mut see = |change: Change| {
                 let is_dir = change.old_type == Some(EntryKind::Dir);
                 let is_excluded = excluded.covers(change.path.as_bytes(), 0, is_dir);
@@ -200,7 +200,7 @@ fn compare(
                 }
                 Ok(())
             };
-            diff_live(&reading, snapshot, &path, Place::open(&at)?, options, &mut see)?;
+            diff_live(&reading, snapshot, (&path, &at), Live::Whole, options, &mut see)?;
             true
         }
     };

@@ -3,7 +3,6 @@
 use std::ffi::{OsStr, OsString};
 use std::path::PathBuf;
 
-use crate::backup::catalogue::Leniency;
 use crate::backup::options::{BackupOptions, Source};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Clock as _;
@@ -15,7 +14,7 @@ use crate::cli::settings::model::{Job, JobSettings};
 use crate::filter::{FilterOptions, read_exclude_file};
 use crate::repo::attachment::Contributor;
 use crate::schema::mistake::nearest;
-use crate::store::place::{self, Place};
+use crate::sources::catalogue::Leniency;
 use crate::sys::clock::SystemClock;
 use crate::system::capture::Options;
 use crate::system::capture::contribute::SystemContributor;
@@ -159,18 +158,6 @@ fn options(
     })
 }
 
-/// The directories that hold the repository, which may be inside a source.
-fn own_directories(context: &Context, job: Option<&JobSettings>) -> Vec<PathBuf> {
-    // An unknown repository is reported when it is opened.
-    let Ok(choice) = context.repository(job) else { return Vec::new() };
-    let urls = choice.replicas.iter().map(|replica| &replica.url).chain([&choice.url]);
-    let places = urls.filter_map(|url| match place::parse(url) {
-        Ok(Place::Directory(path)) => Some(path),
-        _ => None,
-    });
-    places.collect()
-}
-
 fn filter(args: &Args, context: &Context, settings: Option<&JobSettings>) -> Result<FilterOptions, Failure> {
     let excludes = &args.excludes;
     let default = JobSettings::default();
@@ -199,7 +186,7 @@ fn filter(args: &Args, context: &Context, settings: Option<&JobSettings>) -> Res
         xattr_names: joined(&job.exclude_xattrs, texts(&excludes.exclude_xattr)?),
         one_file_system: excludes.one_file_system || job.one_file_system.unwrap_or(false),
         ignore_files: true,
-        own: own_directories(context, settings),
+        own: context.repository_directories(settings),
         home: context.environment.home(),
     })
 }

@@ -51,7 +51,9 @@ pub fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
     for used in in_use::databases(plan) {
         context.output.warn(&format!("{}: {} before the restore", used.what, used.next));
     }
-    list(context, "incomplete:", &plan.incomplete().named, plan.incomplete().count);
+    list(context, "incomplete:", &plan.incomplete().named, plan.incomplete().count, &|one| {
+        plan.place_of(one)
+    });
     for pattern in plan.unmatched() {
         context.output.note(&format!("nothing in the snapshot matches --include {}", escape::text(pattern)));
     }
@@ -72,9 +74,10 @@ pub fn show(context: &Context, plan: &RestorePlan) -> CommandResult {
 }
 
 /// Lists the first few of the `count` entries that were not restored exactly.
-fn list(context: &Context, word: &str, failures: &[Failed], count: u64) {
+fn list(context: &Context, word: &str, failures: &[Failed], count: u64, place: &dyn Fn(&Failed) -> String) {
     for failure in failures.iter().take(FAILURES_LISTED_MAX) {
-        let (path, why) = (escape::text(&failure.path), escape::text(&failure.why));
+        let path = place(failure);
+        let (path, why) = (escape::text(&path), escape::text(&failure.why));
         context.output.warn(&format!("{word} {path}: {why}"));
     }
     let more = count.saturating_sub(FAILURES_LISTED_MAX as u64);
@@ -91,9 +94,10 @@ pub fn print_result(
     if context.output.json {
         return context.output.document(&WithReplicas { report: summary, replicas });
     }
-    list(context, "not restored:", &summary.failed, summary.failed.len() as u64);
-    list(context, "refused:", &summary.refusals, summary.refused);
-    list(context, "incomplete:", &summary.incomplete, summary.incomplete_count);
+    let place = |one: &Failed| one.place(&summary.target);
+    list(context, "not restored:", &summary.failed, summary.failed.len() as u64, &place);
+    list(context, "refused:", &summary.refusals, summary.refused, &place);
+    list(context, "incomplete:", &summary.incomplete, summary.incomplete_count, &place);
     if summary.failed.iter().any(|failure| failure.damage) {
         context.output.warn(&format!("the repository is damaged: {DAMAGE_HINT}"));
     }

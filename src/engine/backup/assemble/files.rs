@@ -7,16 +7,16 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use crate::backup::assemble::Assembler;
-use crate::backup::catalogue::{EntryRecord, StatKey};
 use crate::backup::error::BackupError;
-use crate::backup::folder::Folder;
 use crate::backup::frames::{Frame, Linked};
-use crate::backup::list::join;
 use crate::backup::pieces::Slot;
 use crate::backup::read::FileRead;
 use crate::backup::trees::EntryState;
 use crate::backup::worker::{FileJob, Job, SMALL_FILE_MAX_BYTES};
 use crate::repo::tree::{Entry, decode_entry, is_in_group};
+use crate::sources::catalogue::{EntryRecord, StatKey};
+use crate::sources::folder::Folder;
+use crate::sources::list::join;
 use crate::sys::dir::Listed;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::stat::Stat;
@@ -43,9 +43,9 @@ pub(super) struct Files<'c> {
 }
 
 impl Files<'_> {
-    /// True if the file has hard links that can be matched by inode. FUSE may invent inode numbers.
+    /// True if the file has hard links that can be matched by inode.
     fn is_one_file(&mut self, dir: &Folder, stat: &Stat) -> bool {
-        let ask = || dir.open().is_ok_and(|dir| !dir.is_served_by_program());
+        let ask = || dir.open().is_ok_and(|dir| dir.habits().has_real_inodes());
         stat.nlink > 1 && *self.reliable.entry(stat.dev).or_insert_with(ask)
     }
 

@@ -13,16 +13,17 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::sync::Arc;
 
 use crate::backup::assemble::Assembler;
-use crate::backup::catalogue::{DirRecord, EntryRecord, StatKey};
 use crate::backup::error::BackupError;
-use crate::backup::frames::{Frame, Node, is_settled};
-use crate::backup::list::join;
+use crate::backup::frames::{Frame, Node};
 use crate::backup::pieces::Slot;
-use crate::backup::scanned::{Found, Scanned};
 use crate::backup::trees::{EntrySlot, EntryState};
 use crate::base::time::Timestamp;
 use crate::filter::DirFilter;
 use crate::repo::tree::{Entry, LeftOut, decode_directory, decode_entry};
+use crate::sources::catalogue::{DirRecord, EntryRecord, StatKey};
+use crate::sources::list::join;
+use crate::sources::scanned::{Found, Scanned};
+use crate::sys::habits::times::is_settled;
 use crate::sys::path::Place;
 use crate::sys::stat::{FileKind, Stat};
 

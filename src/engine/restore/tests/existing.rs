@@ -18,7 +18,7 @@ fn the_overwrite_matrix() {
     let cases: [(&[u8], bool, Overwrite, bool); 11] = [
         (other, true, Overwrite::Never, false),
         (other, false, Overwrite::Never, false),
-        (other, true, Overwrite::IfChanged, false),
+        (other, true, Overwrite::IfChanged, true),
         (other, false, Overwrite::IfChanged, true),
         (b"short", true, Overwrite::IfChanged, true),
         (other, true, Overwrite::ByTime, false),

@@ -190,9 +190,7 @@ impl World {
         self.close_block();
         let root = self.tree_of(entries);
         let (sources, missing) = (vec!["/".into()], Vec::new());
-        // Later than whatever a test does: nothing was touched since.
-        let time = Timestamp { seconds: i64::MAX, nanos: 0 };
-        Origin { snapshot: SnapshotId([1; 16]), root, sources, missing, time }
+        Origin { snapshot: SnapshotId([1; 16]), root, sources, missing }
     }
 
     /// Flips a bit in the middle of the block that holds the chunk `id`.

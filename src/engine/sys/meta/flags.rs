@@ -7,7 +7,8 @@ use std::io;
 use std::os::fd::AsFd;
 
 use rustix::fs::IFlags;
-use rustix::io::Errno;
+
+use crate::sys::habits::is_unsupported;
 
 const SECURE_DELETION: u32 = 0x0000_0001;
 const UNDELETABLE: u32 = 0x0000_0002;
@@ -52,7 +53,7 @@ pub const FORBIDDING: u32 = IMMUTABLE | APPEND;
 pub fn get(file: impl AsFd) -> io::Result<u32> {
     match rustix::fs::ioctl_getflags(file) {
         Ok(flags) => Ok(flags.bits() & RESTORABLE),
-        Err(error) if is_absent(error) => Ok(0),
+        Err(error) if is_unsupported(error) => Ok(0),
         Err(error) => Err(error.into()),
     }
 }
@@ -62,7 +63,7 @@ pub fn get(file: impl AsFd) -> io::Result<u32> {
 pub fn set(file: impl AsFd, wanted: u32) -> io::Result<()> {
     let wanted = wanted & RESTORABLE;
     let present = match rustix::fs::ioctl_getflags(&file) {
-        Err(error) if is_absent(error) && wanted == 0 => return Ok(()),
+        Err(error) if is_unsupported(error) && wanted == 0 => return Ok(()),
         present => present?.bits(),
     };
     let all = present & !RESTORABLE | wanted;
@@ -83,8 +84,4 @@ pub fn set(file: impl AsFd, wanted: u32) -> io::Result<()> {
         }
     }
     if reached == all { Ok(()) } else { Err(first.into()) }
-}
-
-fn is_absent(error: Errno) -> bool {
-    matches!(error, Errno::NOTTY | Errno::OPNOTSUPP | Errno::INVAL | Errno::NOSYS)
 }

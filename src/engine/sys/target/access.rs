@@ -9,6 +9,7 @@ use rustix::fs::{AtFlags, CWD, Mode, OFlags};
 use rustix::io::Errno;
 
 use crate::sys::error::{SysError, SysResult};
+use crate::sys::habits::{Habits, is_unsupported};
 use crate::sys::meta::acl::DEFAULT_ACL;
 use crate::sys::meta::flags;
 use crate::sys::meta::xattrs::fd_path;
@@ -68,7 +69,8 @@ impl TargetDir {
     /// Removes the default ACL that this new directory has inherited, so that its entries do not inherit it.
     pub fn drop_default_acl(&self) -> SysResult<()> {
         match rustix::fs::fremovexattr(self, DEFAULT_ACL) {
-            Ok(()) | Err(Errno::NODATA | Errno::OPNOTSUPP | Errno::NOSYS) => Ok(()),
+            Ok(()) | Err(Errno::NODATA) => Ok(()),
+            Err(error) if is_unsupported(error) => Ok(()),
             Err(error) => Err(SysError::new("remove the inherited ACL of", self.handle().path(), error)),
         }
     }
@@ -105,8 +107,11 @@ fn open_up(place: OwnedFd, wanted: Option<u32>) -> io::Result<OpenedUp> {
     let needed = if process::is_root() { 0 } else { OWNERS_RIGHTS };
     let mode12 = stat.mode12 & wanted.map_or(0o7777, |wanted| wanted | 0o7000) | needed;
     if mode12 != stat.mode12 {
-        opened.set_mode(mode12)?;
-        opened.mode12 = Some(stat.mode12);
+        match opened.set_mode(mode12) {
+            Ok(()) => opened.mode12 = Some(stat.mode12),
+            Err(error) if Habits::of(&opened.place).lacks_permissions(&error) => {}
+            Err(error) => return Err(error),
+        }
     }
     Ok(opened)
 }

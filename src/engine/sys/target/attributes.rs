@@ -19,6 +19,8 @@ use rustix::io::Errno;
 
 use crate::base::time::Timestamp;
 use crate::sys::error::{SysError, SysResult};
+use crate::sys::habits::Habits;
+use crate::sys::habits::times::Moment;
 use crate::sys::meta::acl::{ACCESS_ACL, mode_without_acl};
 use crate::sys::meta::{flags, xattrs};
 use crate::sys::path::check_name;
@@ -65,13 +67,13 @@ impl TargetDir {
     /// Sets the metadata of this directory. Call it after all work in it.
     pub fn set_attributes(&self, wanted: &Attributes<'_>) -> Vec<SysError> {
         let path = || self.handle().path();
-        apply(&Handle::Open(self), (FileKind::Dir, None), wanted, &path)
+        apply(&Handle::Open(self), (FileKind::Dir, None), &self.adapted(wanted), &path)
     }
 
     /// Sets the metadata of the open file `name`. Call it after writing its contents.
     pub fn set_file_attributes(&self, name: &[u8], file: &File, wanted: &Attributes<'_>) -> Vec<SysError> {
         let path = || self.place().path_of(name);
-        apply(&Handle::Open(file), (FileKind::File, None), wanted, &path)
+        apply(&Handle::Open(file), (FileKind::File, None), &self.adapted(wanted), &path)
     }
 
     /// Sets the metadata of `name`, whatever its kind, without following or opening it: for links, pipes,
@@ -88,9 +90,18 @@ impl TargetDir {
             Ok((fd, stat))
         });
         match opened {
-            Ok((fd, stat)) => apply(&Handle::Place(&fd), (stat.kind, Some(stat.mode12)), wanted, &path),
+            Ok((fd, stat)) => {
+                apply(&Handle::Place(&fd), (stat.kind, Some(stat.mode12)), &self.adapted(wanted), &path)
+            }
             Err(error) => vec![SysError::new("set the metadata of", path(), error)],
         }
+    }
+
+    /// `wanted` as this file system takes it. Programs built on libfuse 2 silently ignore a modification time
+    /// that comes without an access time.
+    fn adapted<'a>(&self, wanted: &Attributes<'a>) -> Attributes<'a> {
+        let needs_both = wanted.mtime.is_some() && !self.handle().habits().keeps_metadata();
+        Attributes { atime: wanted.atime.or_else(|| needs_both.then(|| Moment::now().0)), ..*wanted }
     }
 
     /// Clears the immutable and append-only flags of `name`, if permitted; true if any were cleared.
@@ -269,11 +280,17 @@ impl TargetDir {
             if !is_wider && !has_acl && !changes(wanted.uid, stat.uid) && !changes(wanted.gid, stat.gid) {
                 return Ok(());
             }
+            let (uid, gid) = process::own_ids();
+            let is_ours = process::is_root() || stat.uid == uid;
+            // Without permissions, the restored file would be just as open.
+            let where_possible = |result: Result<(), Errno>| match result.map_err(io::Error::from) {
+                Err(error) if is_ours && Habits::of(file).lacks_permissions(&error) => Ok(()),
+                result => result,
+            };
             if process::is_root() {
-                let (uid, gid) = process::own_ids();
-                rustix::fs::fchown(file, Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid)))?;
+                where_possible(rustix::fs::fchown(file, Some(Uid::from_raw(uid)), Some(Gid::from_raw(gid))))?;
             }
-            Ok(rustix::fs::fchmod(file, Mode::from_raw_mode(0o600))?)
+            where_possible(rustix::fs::fchmod(file, Mode::from_raw_mode(0o600)))
         };
         close().map_err(|error| self.handle().error("restrict access to", name, error))
     }

@@ -7,6 +7,8 @@ use std::os::unix::fs::FileExt as _;
 use rustix::fs::FallocateFlags;
 use rustix::io::Errno;
 
+use crate::sys::habits::is_unsupported;
+
 /// Writes all of `bytes` at `offset`. Parts that are never written remain holes.
 pub fn write_all_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
     file.write_all_at(bytes, offset)
@@ -28,7 +30,7 @@ pub fn preallocate(file: &File, offset: u64, length_bytes: u64) -> io::Result<()
         return Ok(());
     }
     match allocate(file, FallocateFlags::KEEP_SIZE, offset, length_bytes) {
-        Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::INVAL) => Ok(()),
+        Err(error) if is_unsupported(error) => Ok(()),
         result => Ok(result?),
     }
 }
@@ -40,7 +42,7 @@ pub fn punch_hole(file: &File, offset: u64, length_bytes: u64) -> io::Result<()>
     }
     let flags = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
     match allocate(file, flags, offset, length_bytes) {
-        Err(Errno::OPNOTSUPP | Errno::NOSYS) => write_zeros(file, offset, length_bytes),
+        Err(error) if is_unsupported(error) => write_zeros(file, offset, length_bytes),
         result => Ok(result?),
     }
 }

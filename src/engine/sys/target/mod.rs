@@ -8,6 +8,7 @@ mod access;
 pub mod attributes;
 pub mod content;
 pub mod remove;
+mod rename;
 pub mod replace;
 pub mod shared;
 
@@ -17,11 +18,12 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use rustix::fs::{AtFlags, FileType, Mode, OFlags, RenameFlags};
+use rustix::fs::{Access, AtFlags, FileType, Mode, OFlags};
 use rustix::io::Errno;
 
 use crate::sys::dir::DirHandle;
 use crate::sys::error::{SysError, SysResult};
+use crate::sys::habits;
 use crate::sys::open;
 use crate::sys::path::{Place, check_name};
 use crate::sys::stat::{FileKind, Stat};
@@ -219,29 +221,15 @@ impl TargetDir {
         })
     }
 
-    /// Renames `name` to `to_name` in `to_dir`, which is also beneath the target. Without `replace`, an
-    /// existing entry is kept, and the result is an error.
-    pub fn rename(&self, name: &[u8], to_dir: &TargetDir, to_name: &[u8], replace: bool) -> SysResult<()> {
-        self.with_name("rename", name, |dir| {
-            check_name(to_name)?;
-            if replace {
-                return Ok(rustix::fs::renameat(dir, name, to_dir, to_name)?);
-            }
-            match rustix::fs::renameat_with(dir, name, to_dir, to_name, RenameFlags::NOREPLACE) {
-                Err(Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP) => {
-                    rename_by_link(dir, name, to_dir.as_fd(), to_name)
-                }
-                result => Ok(result?),
-            }
-        })
+    /// Whether entries can be made in this directory.
+    pub fn is_writable(&self) -> bool {
+        rustix::fs::accessat(self, c".", Access::WRITE_OK, AtFlags::EACCESS).is_ok()
     }
 
     /// Makes all changes in this directory durable. Succeeds if the file system cannot sync directories.
     pub fn sync(&self) -> SysResult<()> {
-        match rustix::fs::fsync(self) {
-            Ok(()) | Err(Errno::INVAL | Errno::OPNOTSUPP) => Ok(()),
-            Err(error) => Err(SysError::new("sync the directory", self.0.path(), error)),
-        }
+        habits::sync_directory(self)
+            .map_err(|error| SysError::new("sync the directory", self.0.path(), error))
     }
 
     /// Makes everything written to the target's file system durable.
@@ -265,25 +253,6 @@ impl AsFd for TargetDir {
     fn as_fd(&self) -> BorrowedFd<'_> {
         self.0.as_fd()
     }
-}
-
-/// Emulates a non-overwriting rename with a hard link, for file systems that lack one. Fails with `OPNOTSUPP`
-/// if hard links are unsupported too.
-fn rename_by_link(
-    dir: BorrowedFd<'_>,
-    name: &[u8],
-    to_dir: BorrowedFd<'_>,
-    to_name: &[u8],
-) -> io::Result<()> {
-    match rustix::fs::linkat(dir, name, to_dir, to_name, AtFlags::empty()) {
-        // On a network file system, the answer may have been lost and the call repeated.
-        Err(Errno::EXIST) if Stat::of_child(dir, name)?.is_same_file(&Stat::of_child(to_dir, to_name)?) => {}
-        Err(Errno::PERM | Errno::NOSYS | Errno::OPNOTSUPP) => return Err(Errno::OPNOTSUPP.into()),
-        result => result?,
-    }
-    // The file has its new name, so failing to remove the old one is harmless.
-    let _ = rustix::fs::unlinkat(dir, name, AtFlags::empty());
-    Ok(())
 }
 
 /// Creates and opens a directory by a path of any length; links in it are followed.

@@ -1,14 +1,19 @@
-//! Atomically replaces a small file beneath the target, by writing a temporary file and renaming it.
+//! Replaces a file beneath the target, by writing a temporary file and renaming it.
+//!
+//! That is atomic, except for a file that is a mount point, as configuration files are in containers. Nothing
+//! can be renamed over it, so it is overwritten once its new contents are complete.
 
 use std::fs::File;
-use std::io::{self, Read as _, Write as _};
+use std::io::{self, Read as _, Seek as _, Write as _};
 use std::os::fd::AsFd as _;
 
 use rustix::fs::{Gid, Mode, Uid};
 
 use crate::sys::error::SysResult;
+use crate::sys::habits;
 use crate::sys::stat::FileKind;
 use crate::sys::target::TargetDir;
+use crate::sys::target::attributes::Attributes;
 
 /// Maximum file size for `change_file`.
 const FILE_MAX_BYTES: u64 = 16 << 20;
@@ -27,14 +32,46 @@ impl TargetDir {
         self.unlink(draft.as_bytes())?;
         let mut file = self.create_file(draft.as_bytes())?;
         let filled = fill(&mut file, bytes, mode, owner);
+        let (uid, gid) = owner.unzip();
+        let wanted = Attributes { uid, gid, mode12: Some(mode), keep_setid: true, ..Attributes::default() };
         let result = filled
             .map_err(|error| self.handle().error("write", name, error))
-            .and_then(|()| self.rename(draft.as_bytes(), self, name, true));
+            .and_then(|()| self.put_in_place(draft.as_bytes(), &file, name, &wanted))
+            .and_then(|mounted| {
+                let failed = mounted.map(|mounted| self.set_file_attributes(name, &mounted, &wanted));
+                failed.into_iter().flatten().next().map_or(Ok(()), Err)
+            });
         if result.is_err() {
             // Best-effort clean-up; the original error is reported.
             let _ = self.unlink(draft.as_bytes());
         }
         result.and_then(|()| self.sync())
+    }
+
+    /// Replaces `name` with the complete file `draft`, which is open as `contents`. If `name` is a mount
+    /// point, returns the overwritten file, which has yet to get the `wanted` metadata.
+    pub fn put_in_place(
+        &self,
+        draft: &[u8],
+        mut contents: &File,
+        name: &[u8],
+        wanted: &Attributes<'_>,
+    ) -> SysResult<Option<File>> {
+        match self.rename(draft, self, name, true) {
+            Ok(()) => return Ok(None),
+            Err(error) if error.io_kind() == io::ErrorKind::ResourceBusy => {}
+            Err(error) => return Err(self.handle().error("replace", name, error.source)),
+        }
+        let (file, _) = self.open_existing_for_update(name)?;
+        self.close_to_others(name, &file, wanted)?;
+        let mut copy = || {
+            contents.rewind()?;
+            file.set_len(io::copy(&mut contents, &mut &file)?)?;
+            habits::sync_file(&file)
+        };
+        copy().map_err(|error| self.handle().error("overwrite the mounted file", name, error))?;
+        self.unlink(draft)?;
+        Ok(Some(file))
     }
 
     /// Changes the contents of the regular file `name` with `change`; owner and permissions stay. Returns
@@ -70,7 +107,7 @@ fn fill(file: &mut File, bytes: &[u8], mode: u32, owner: Option<(u32, u32)>) -> 
     }
     // Set after the owner, because changing the owner removes setuid bits.
     rustix::fs::fchmod(file.as_fd(), Mode::from_raw_mode(mode & 0o7777))?;
-    file.sync_all()
+    habits::sync_file(file)
 }
 
 #[cfg(test)]

@@ -134,7 +134,7 @@ fn where_rename_always_replaces_a_link_takes_its_place_and_replaces_nothing() {
     for name in [b"1", b"2"] {
         root.create_file(name).unwrap();
     }
-    let rename = |name: &[u8]| rename_by_link(root.as_fd(), name, root.as_fd(), b"new");
+    let rename = |name: &[u8]| super::rename::rename_by_link(root.as_fd(), name, root.as_fd(), b"new");
     rename(b"1").unwrap();
     assert_eq!(rename(b"2").unwrap_err().kind(), io::ErrorKind::AlreadyExists);
     assert!(root.look(b"1").unwrap().is_none() && root.look(b"2").unwrap().is_some());

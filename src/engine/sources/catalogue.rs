@@ -116,6 +116,11 @@ impl StatKey {
         self.ino
     }
 
+    /// This key with the change time of `other`.
+    pub fn with_ctime_of(self, other: &Self) -> Self {
+        Self { ctime: other.ctime, ..self }
+    }
+
     /// Whether `other` is this file under another name: renaming changes nothing but the change time.
     pub fn is_renamed(&self, other: &Self) -> bool {
         self.matches(other, Leniency { ignore_ctime: true, ignore_inode: false })
@@ -166,6 +171,21 @@ impl StatKey {
             rdev: (u32_at(57)?, u32_at(61)?),
         })
     }
+}
+
+/// Where the catalogues are, given the repository's state directory.
+pub fn directory(state_dir: &Path) -> PathBuf {
+    state_dir.join("catalogues")
+}
+
+/// The catalogue of the job with this key.
+pub fn path_of(state_dir: &Path, job: &str) -> PathBuf {
+    directory(state_dir).join(format!("{job}.cat"))
+}
+
+/// Whether `path` is named like a finished catalogue.
+pub fn is_one(path: &Path) -> bool {
+    path.extension().is_some_and(|extension| extension == "cat")
 }
 
 /// Hash of a path, by which its record is found.

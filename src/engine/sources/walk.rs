@@ -10,10 +10,10 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
-use crate::backup::folder::OpenFolders;
-use crate::backup::roots::RootNode;
-use crate::backup::scanned::{DirKind, Next, Scanned, Ticket};
 use crate::filter::Filter;
+use crate::sources::folder::OpenFolders;
+use crate::sources::root::RootNode;
+use crate::sources::scanned::{DirKind, Next, Scanned, Ticket};
 use crate::sys::dir::DirHandle;
 use crate::sys::error::SysResult;
 
@@ -54,7 +54,7 @@ impl<'a> Walk<'a> {
         }
     }
 
-    pub(super) fn filter(&self) -> &Filter {
+    pub fn filter(&self) -> &Filter {
         self.filter
     }
 
@@ -92,7 +92,12 @@ impl<'a> Walk<'a> {
 
     /// The ticket of `/`, with the sources below it.
     pub fn start(&self, root: RootNode) -> Arc<Ticket> {
-        Ticket::new(DirKind::Root(root), b"/".to_vec())
+        self.start_at(b"/", root)
+    }
+
+    /// The ticket of the directory `path`, for a walk that begins there.
+    pub fn start_at(&self, path: &[u8], root: RootNode) -> Arc<Ticket> {
+        Ticket::new(DirKind::Root(root), path.to_vec())
     }
 
     /// Lists directories ahead until the walk is stopped; run by each helper thread.

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 
-use crate::backup::folder::Folder;
-use crate::backup::roots::RootNode;
 use crate::base::time::Timestamp;
 use crate::filter::{DirFilter, Reason};
 use crate::repo::tree::LeftOut;
+use crate::sources::folder::Folder;
+use crate::sources::root::RootNode;
 use crate::sys::dir::Listed;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::stat::Stat;

@@ -7,14 +7,14 @@ use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
 
-use crate::backup::folder::{Folder, reopen};
-use crate::backup::roots::RootNode;
-use crate::backup::scanned::{DirKind, Found, Named, Next, Request, Scanned, Ticket};
-use crate::backup::walk::Walk;
 use crate::base::limits;
 use crate::base::time::Clock as _;
 use crate::filter::{DirFilter, Reason};
 use crate::repo::attachment::DIRECTORY;
+use crate::sources::folder::{Folder, reopen};
+use crate::sources::root::RootNode;
+use crate::sources::scanned::{DirKind, Found, Named, Next, Request, Scanned, Ticket};
+use crate::sources::walk::Walk;
 use crate::sys::clock::SystemClock;
 use crate::sys::dir::{DirHandle, Listed, Listing, StatFailure, scan};
 use crate::sys::error::{SysError, SysResult};
@@ -97,7 +97,7 @@ impl Walk<'_> {
     }
 
     /// Lists the directory at `place` again, by the same rules.
-    pub(super) fn list_again(&self, place: &Place, filter: &Arc<DirFilter>) -> SysResult<Scanned> {
+    pub fn list_again(&self, place: &Place, filter: &Arc<DirFilter>) -> SysResult<Scanned> {
         self.list_inside(reopen(place)?, &place.path(), filter, Named::new())
     }
 

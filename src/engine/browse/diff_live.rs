@@ -1,0 +1,160 @@
+//! Compares a snapshot with the live tree.
+//!
+//! The live side is what a backup would take now: the backup's own walk lists it, by the rules that the
+//! snapshot records. A live file is read unless its size differs or it is known to be the one that was saved.
+
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use crate::browse::diff::{Change, Contents, Diff, DiffOptions, DiffSummary, Found, find};
+use crate::browse::error::BrowseError;
+use crate::browse::live::{LiveEntry, LiveTree};
+use crate::browse::path::SnapPath;
+use crate::browse::reading::{Reading, at, root_of};
+use crate::filter::{Filter, FilterOptions};
+use crate::repo::snapshot::{Snapshot, SnapshotError};
+use crate::repo::tree::EntryKind;
+use crate::sources::root::RootNode;
+use crate::sources::saved::Saved;
+use crate::sources::scanned::{Next, Ticket};
+use crate::sources::walk::Walk;
+use crate::sys::error::SysError;
+use crate::sys::process;
+use crate::sys::stat::Stat;
+
+/// What the live side of a comparison consists of.
+#[derive(Clone, Debug)]
+pub enum Live {
+    /// What a backup would take, which is never one of Lifeboat's `own` directories.
+    AsBackedUp { own: Vec<PathBuf> },
+    /// Everything, and every file is read.
+    Whole,
+}
+
+/// Compares `path` in `old` with the live entry at `place`, and calls `see` for each difference, in order.
+pub fn diff_live(
+    reading: &Reading<'_>,
+    old: &Snapshot,
+    (path, place): (&SnapPath, &Path),
+    live: Live,
+    options: DiffOptions,
+    see: &mut dyn FnMut(Change) -> Result<(), BrowseError>,
+) -> Result<DiffSummary, BrowseError> {
+    let asked = PathBuf::from(OsStr::from_bytes(&path.to_bytes()));
+    let (filter, sources, saved) = match live {
+        Live::AsBackedUp { own } => {
+            let saved = Saved::new(&reading.repository.repository().state_dir());
+            (filter_of(reading, old, own)?, sources_of(old), Some(saved))
+        }
+        Live::Whole => {
+            let nothing = FilterOptions { ignore_files: false, ..FilterOptions::default() };
+            (Filter::new(nothing).map_err(|error| damaged(old, &error))?, vec![asked.clone()], None)
+        }
+    };
+    let tops = tops(&asked, &sources);
+    if tops.is_empty() || find(reading, old, path)?.is_none() {
+        return Err(BrowseError::not_found(if tops.is_empty() {
+            "source that is a path".into()
+        } else {
+            path.to_string()
+        }));
+    }
+    let is_in_place = place == asked;
+    if !is_in_place {
+        Stat::of_path(bytes(place)).map_err(|error| SysError::at("open", place, error))?;
+    }
+    let redirects = if is_in_place { Vec::new() } else { vec![(asked.clone(), place.to_owned())] };
+    let has_attachments = !old.attachments.is_empty();
+    let walk = Walk::new(&filter, process::raise_open_files_limit());
+    let walk = walk.redirected(&redirects).reserving(has_attachments);
+    let mut diff =
+        Diff::new(*reading, options, see).with_live(LiveTree { walk: &walk, saved }, has_attachments);
+    for top in tops {
+        let place =
+            top.strip_prefix(&asked).unwrap_or(&top).iter().fold(place.to_owned(), |at, name| at.join(name));
+        let within = sources.iter().filter(|source| is_in_place && top.starts_with(source)).max();
+        let ticket = || {
+            let reached = within.and_then(|source| reach(&walk, source, &top, &sources));
+            reached.unwrap_or_else(|| start(&walk, &top, &sources))
+        };
+        let old = match find(reading, old, &SnapPath::parse(bytes(&top))?)? {
+            Some(Found::Root(tree)) => {
+                diff.push(Vec::new(), Some(tree), Some(Contents::Live(ticket())))?;
+                diff.run()?;
+                continue;
+            }
+            found => found.and_then(Found::entry),
+        };
+        let was_dir = old.as_ref().is_some_and(|old| old.kind == EntryKind::Dir);
+        // A directory that the user names may be reached through a link.
+        let new = LiveEntry::at(reading, &place, was_dir && top == asked, ticket);
+        match (old, new) {
+            // Another place is compared by its contents alone.
+            (Some(old), Some((_, LiveEntry { next: Next::Enter(ticket), .. })))
+                if was_dir && !is_in_place =>
+            {
+                diff.push(bytes(&top).to_vec(), Some(old.chunks), Some(Contents::Live(ticket)))?;
+            }
+            (old, new) => diff.pair(bytes(&top), old, new.map(|(entry, live)| (entry, Some(live))))?,
+        }
+        diff.run()?;
+    }
+    Ok(diff.finish())
+}
+
+fn bytes(path: &Path) -> &[u8] {
+    path.as_os_str().as_bytes()
+}
+
+fn damaged(snapshot: &Snapshot, error: &dyn std::error::Error) -> BrowseError {
+    let what = format!("its rules cannot be used: {error}");
+    SnapshotError::Damaged { id: snapshot.id.to_string(), what }.into()
+}
+
+fn filter_of(reading: &Reading<'_>, snapshot: &Snapshot, own: Vec<PathBuf>) -> Result<Filter, BrowseError> {
+    let repository = reading.repository.repository();
+    let root = reading.repository.read_directory(&root_of(snapshot)?).map_err(|error| at(b"", error))?;
+    let filter = root.1.rules.unwrap_or_default().for_walk().map_err(|error| damaged(snapshot, &error))?;
+    Ok(filter.excluding_own(own).excluding_own([repository.cache_dir(), repository.state_dir()]))
+}
+
+/// The sources that are paths, sorted, with those that the backup could not reach.
+fn sources_of(snapshot: &Snapshot) -> Vec<PathBuf> {
+    let mut sources = [snapshot.source_paths(), snapshot.missing_paths()].concat();
+    let is_attached = |source: &Path| snapshot.attachments.iter().any(|one| Path::new(&one.path) == source);
+    sources.retain(|source| source.is_absolute() && !is_attached(source));
+    sources.sort();
+    sources.dedup();
+    sources
+}
+
+/// Where the comparison of `asked` begins: at the outermost sources below it, if it only leads to them.
+fn tops(asked: &Path, sources: &[PathBuf]) -> Vec<PathBuf> {
+    let mut below: Vec<PathBuf> =
+        sources.iter().filter(|source| source.starts_with(asked)).cloned().collect();
+    below.dedup_by(|inner, outer| inner.starts_with(outer));
+    let is_inside = sources.iter().any(|source| asked.starts_with(source));
+    if is_inside || below.is_empty() && asked != Path::new("/") { vec![asked.to_owned()] } else { below }
+}
+
+/// The ticket of `top` as a source, with the sources inside it.
+fn start(walk: &Walk<'_>, top: &Path, sources: &[PathBuf]) -> Arc<Ticket> {
+    let mut node = RootNode { is_source: true, ..RootNode::default() };
+    for inner in sources.iter().filter_map(|source| source.strip_prefix(top).ok()) {
+        node.at(inner).is_source = true;
+    }
+    walk.start_at(bytes(top), node)
+}
+
+/// The ticket of `top` as a walk from `source` gets it, under the ignore files on the way.
+fn reach(walk: &Walk<'_>, source: &Path, top: &Path, sources: &[PathBuf]) -> Option<Arc<Ticket>> {
+    top.strip_prefix(source).ok()?.iter().try_fold(start(walk, source, sources), |ticket, name| {
+        let mut entries = walk.take(&ticket).ok()?.entries.into_iter();
+        match entries.find(|found| found.listed.name == name.as_bytes())?.next {
+            Next::Enter(ticket) => Some(ticket),
+            _ => None,
+        }
+    })
+}

@@ -1,0 +1,133 @@
+//! What a file system can be relied on for. Sources, targets and directory repositories all ask here.
+//!
+//! Linux's own file systems keep every promise of POSIX. Sticks, shares and FUSE mounts do not, and they
+//! differ from one server or mount option to the next. So the type of a file system only decides whether a
+//! promise may be relied on, and a type that is not known here promises nothing. What happens to one name or
+//! one time is observed, in `names` and `times`. Asking writes nothing, and costs one call for a directory.
+
+pub mod names;
+pub mod times;
+
+use std::fs::File;
+use std::io;
+use std::os::fd::{AsFd, IntoRawFd as _};
+
+use rustix::io::Errno;
+
+/// The habits of one file system.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Habits(Family);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Family {
+    /// Made for Unix, and written by this kernel alone.
+    Native,
+    /// Made for another system, but written by this kernel to a local device.
+    Stick,
+    /// Answered by a program, which may invent whatever it does not know.
+    Program,
+    /// Answered by another machine, or not known.
+    Share,
+}
+
+impl Habits {
+    /// The habits of the file system that holds the open file or directory.
+    pub fn of(file: impl AsFd) -> Self {
+        // The field's type differs between architectures; the numbers have 32 bits on all.
+        #[allow(clippy::unnecessary_cast)]
+        Self::of_type(rustix::fs::fstatfs(file).map_or(0, |found| found.f_type as u32))
+    }
+
+    /// The numbers are those of statfs(2).
+    fn of_type(magic: u32) -> Self {
+        Self(match magic {
+            // ext2 to ext4, XFS, btrfs, ZFS, F2FS
+            0xef53 | 0x5846_5342 | 0x9123_683e | 0x2fc1_2fc1 | 0xf2f5_2010 => Family::Native,
+            // bcachefs, tmpfs, ramfs, overlay
+            0xca45_1a4e | 0x0102_1994 | 0x8584_58f6 | 0x794c_7630 => Family::Native,
+            // FAT, exFAT, NTFS by both drivers, HFS+, UDF
+            0x4d44 | 0x2011_bab0 | 0x5346_544e | 0x7366_746e | 0x482b | 0x1501_3346 => Family::Stick,
+            0x6573_5546 => Family::Program,
+            _ => Family::Share,
+        })
+    }
+
+    /// Whether a file with the same inode number and change time as before is sure to be as it was.
+    pub fn tracks_changes(self) -> bool {
+        self.0 == Family::Native
+    }
+
+    /// Whether two names with one inode number are sure to be one file.
+    pub fn has_real_inodes(self) -> bool {
+        self.0 != Family::Program
+    }
+
+    /// Whether modes, owners and times are stored as they are set, unless the call fails.
+    pub fn keeps_metadata(self) -> bool {
+        self.0 == Family::Native
+    }
+
+    /// Whether names that differ in more than their case are sure to be different entries.
+    pub fn keeps_names_apart(self) -> bool {
+        self.0 == Family::Native
+    }
+
+    /// Whether a write may seem to succeed, and fail only when that very file is synced or closed. Syncing
+    /// the whole file system does not report it; [`sync_file`] does.
+    pub fn reports_errors_late(self) -> bool {
+        matches!(self.0, Family::Program | Family::Share)
+    }
+
+    /// Whether `error`, from setting the mode or owner of a file that is ours to change, only says that the
+    /// file system has no such thing.
+    pub fn lacks_permissions(self, error: &io::Error) -> bool {
+        let is_refusal = |errno| errno == Errno::PERM || is_unsupported(errno);
+        !self.keeps_metadata() && Errno::from_io_error(error).is_some_and(is_refusal)
+    }
+}
+
+/// Whether this is one of the ways in which file systems say that they do not have an operation.
+pub fn is_unsupported(error: Errno) -> bool {
+    matches!(error, Errno::INVAL | Errno::NOSYS | Errno::OPNOTSUPP | Errno::NOTTY)
+}
+
+/// Makes what was written to `file` durable, and returns every error that its file system has held back.
+pub fn sync_file(file: &File) -> io::Result<()> {
+    sync(file)?;
+    // Some report only at `close`, whose result `File` drops. They report it for a duplicate as well.
+    let duplicate = file.try_clone()?.into_raw_fd();
+    // SAFETY: the descriptor was just taken from its only owner, and is not used again.
+    match unsafe { libc::close(duplicate) } {
+        0 => Ok(()),
+        _ => Err(io::Error::last_os_error()),
+    }
+}
+
+/// Makes the changes in a directory durable. Succeeds if the file system cannot sync directories.
+pub fn sync_directory(directory: impl AsFd) -> io::Result<()> {
+    sync(directory)
+}
+
+fn sync(file: impl AsFd) -> io::Result<()> {
+    match rustix::io::retry_on_intr(|| rustix::fs::fsync(&file)) {
+        Err(error) if is_unsupported(error) => Ok(()),
+        result => Ok(result?),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_file_system_that_is_not_known_is_relied_on_for_nothing_that_could_lose_data() {
+        let proc = Habits::of(File::open("/proc").unwrap());
+        for habits in [proc, Habits::of_type(0)] {
+            assert!(!habits.tracks_changes() && !habits.keeps_metadata() && !habits.keeps_names_apart());
+            assert!(habits.reports_errors_late());
+        }
+        let refusal = io::Error::from(Errno::PERM);
+        assert!(proc.lacks_permissions(&refusal) && !Habits::of_type(0xef53).lacks_permissions(&refusal));
+        assert!(!proc.lacks_permissions(&Errno::IO.into()));
+    }
+}

@@ -1,0 +1,181 @@
+//! File systems with other habits, as sources, targets and repositories. The oracle is `diff -r` against the
+//! source's bytes.
+
+use std::path::Path;
+use std::process::Command;
+
+use crate::skip::{are_there, has_loop_devices};
+use crate::sources::among_mounts;
+use crate::world::World;
+
+/// `odd HABIT…` mounts `behind` at `odd`; `ends STATUSES COMMAND…` expects one of the statuses; `build DIR
+/// TEXT` makes a tree whose sizes and times are the same for every text of one length.
+const TOOLS: &str = r#"
+    trap 'umount -l odd 2> /dev/null || true' EXIT
+    odd() {
+        mkdir -p odd behind; umount odd 2> /dev/null || true
+        /usr/bin/python3 "$ODD_FS" behind odd "$@"
+    }
+    ends() {
+        wanted=$1; shift; status=0; "$@" > out 2>&1 || status=$?
+        case " $wanted " in *" $status "*) ;; *) echo "$*: $status, not $wanted"; cat out; exit 1 ;; esac
+    }
+    build() {
+        mkdir -p "$1/Dir/deep"; : > "$1/empty"
+        for name in File Dir/one Dir/deep/two; do echo "$name $2" > "$1/$name"; done
+        find "$1" -type f -exec touch -d '1985-10-26 08:15:01.5' {} +
+    }
+    set -x
+"#;
+
+/// The habits of `tests/support/odd_fs.py`, alone and together.
+const HABITS: [&str; 5] = ["one-case", "steps", "no-links", "no-modes", "one-case steps no-links no-modes"];
+
+fn holds(script: &str) {
+    let odd_fs = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/odd_fs.py");
+    let Some(run) = among_mounts(&World::new(), &format!("ODD_FS='{odd_fs}'\n{TOOLS}\n{script}")) else {
+        return;
+    };
+    assert_eq!(run.status, Some(0), "{}\n{}", run.stdout, run.stderr);
+}
+
+fn has_fuse() -> bool {
+    let import = Command::new("/usr/bin/python3").args(["-c", "import fusepy"]).output();
+    let is_there = Path::new("/dev/fuse").exists() && import.is_ok_and(|import| import.status.success());
+    if !is_there {
+        crate::skip::skip("FUSE or python3-fusepy is missing");
+    }
+    is_there
+}
+
+/// Runs `script` with `odd` as each of the file systems.
+fn holds_on_each(script: &str) {
+    if has_fuse() {
+        HABITS.iter().for_each(|habits| holds(&format!("odd {habits}\n{script}")));
+    }
+    if has_loop_devices() && are_there(&["mkfs.exfat", "mount.exfat-fuse"]) {
+        holds(&format!(
+            "mkdir odd; truncate -s 64M image; mkfs.exfat image > out; loop=$(losetup --find --show image)
+            mount.exfat-fuse $loop odd > out 2>&1 || echo not mounted; losetup -d $loop; mountpoint odd
+            {script}"
+        ));
+    }
+}
+
+#[test]
+fn a_backup_has_the_bytes_of_the_source_even_if_they_change_within_one_step_of_time() {
+    holds_on_each(
+        "for text in 1 2; do
+            build odd/src $text; echo $text > odd/src/recent; sleep 0.1; ends 0 $LB backup odd/src
+        done
+        ends 0 $LB restore latest:$PWD/odd/src -t back; diff -r odd/src back",
+    );
+}
+
+#[test]
+fn a_restore_leaves_the_bytes_and_names_of_the_source_whatever_was_there() {
+    holds_on_each(
+        "build src 1; ln src/File src/link; ends 0 $LB backup src
+        ends '0 3' $LB restore latest:$PWD/src -t odd/t; diff -r src odd/t
+        test $(date -r odd/t/Dir/one +%Y) = 1985
+        build src 2; ends 0 $LB backup src
+        ends '0 3' $LB restore latest:$PWD/src -t odd/t; diff -r src odd/t
+        cd odd/t; mv File x; mv x fILE; mv Dir x; mv x dir; echo stray | tee stray > dir/stray; cd ../..
+        ends '0 3' $LB restore latest:$PWD/src -t odd/t --delete; diff -r src odd/t",
+    );
+}
+
+#[test]
+fn a_repository_gives_back_the_bytes_of_the_source() {
+    holds_on_each(
+        "cp -r repo odd/repo; export LIFEBOAT_REPO=$PWD/odd/repo
+        for text in 1 2; do build src $text; ends 0 $LB backup src; done
+        ends 0 $LB forget --keep-last 1 --prune; ends 0 $LB check --read-data
+        ends 0 $LB restore latest:$PWD/src -t back; diff -r src back",
+    );
+}
+
+#[test]
+fn names_that_are_one_at_the_target_never_replace_each_other_unnoticed() {
+    if has_fuse() {
+        holds(
+            "odd one-case; mkdir src; echo upper > src/NAME; echo lower > src/name; echo A > src/A
+            echo 0 > src/0; ln src/0 src/a; ends 0 $LB backup src
+            for run in 1 2 3; do
+                ends '1 3' $LB restore latest:$PWD/src -t odd/t --delete; grep -i odd/t/name out
+                test $(ls behind/t | wc -l) = 3
+                for name in $(ls behind/t); do cmp src/$name behind/t/$name; done
+            done",
+        );
+    }
+}
+
+#[test]
+fn a_write_that_fails_only_at_close_or_fsync_is_no_success() {
+    for call in ["close", "fsync"].into_iter().filter(|_| has_fuse()) {
+        holds(&format!(
+            "mkdir small large; head -c 9000000 /dev/urandom > large/file
+            for name in 1 2 3 4; do head -c 30000 /dev/urandom > small/$name; done
+            mkdir behind; cp -r repo behind/repo; ends 0 $LB backup small large
+            for tree in small large; do
+                odd {call}=70000; ends 1 $LB restore latest:$PWD/$tree -t odd/$tree; grep odd/$tree/ out
+                for name in $(ls behind/$tree); do cmp $tree/$name behind/$tree/$name; done
+                odd; ends 0 $LB restore latest:$PWD/$tree -t odd/$tree; diff -r $tree behind/$tree
+            done
+            export LIFEBOAT_REPO=$PWD/odd/repo LIFEBOAT_STATE_DIR=$PWD/s LIFEBOAT_CACHE_DIR=$PWD/c
+            odd {call}=3000000; ends 1 $LB backup large
+            odd; ends 0 $LB backup large; ends 0 $LB check --read-data"
+        ));
+    }
+}
+
+#[test]
+fn a_mounted_file_is_overwritten_even_in_a_read_only_directory() {
+    holds(
+        "mkdir src; echo good > outside; : > src/file; mount --bind outside src/file; ends 0 $LB backup src
+        for text in bad 'much worse' ''; do
+            echo $text > outside; chmod 666 outside; ends 0 $LB restore latest:$PWD/src --in-place
+            test \"$(cat outside) $(stat -c %a outside) $(ls -A src)\" = 'good 644 file'
+        done
+        $LB backup src; mount --rbind src src; mount -o remount,bind,ro src
+        echo bad > outside; ends 0 $LB restore latest:$PWD/src --in-place; test $(cat outside) = good",
+    );
+}
+
+#[test]
+fn a_file_is_read_unless_it_is_known_to_be_the_one_that_was_saved_or_restored() {
+    if are_there(&["strace"]) {
+        holds(
+            r#"unread() { ends 0 strace -f -o calls -e trace=openat "$@"; test $(grep -c '"two"' calls) = 0; }
+            build src 1; build other 3; sleep 0.1; ends 0 $LB backup src
+            unread $LB restore latest:$PWD/src --in-place; unread $LB diff latest live:
+            mkdir standby; ends 0 $LB restore latest:$PWD/src -t standby
+            for run in 1 2; do unread $LB restore latest:$PWD/src -t standby; done
+            build standby 4; ends 0 $LB restore latest:$PWD/src -t standby; diff -r src standby
+            build src 2; build next 5; sleep 0.1; ends 0 $LB backup src
+            ends 0 $LB restore latest:$PWD/src -t standby; diff -r src standby
+            rm -r standby/Dir; mv other/Dir standby; ends 0 $LB restore latest:$PWD/src -t standby
+            diff -r src standby
+            mv src/Dir gone; mv next/Dir src; ends 0 $LB diff latest live:; grep Dir/deep/two out
+            ends 0 $LB restore latest:$PWD/src --in-place; diff -r src standby"#,
+        );
+    }
+}
+
+#[test]
+fn the_difference_to_the_live_tree_is_the_difference_to_the_next_backup() {
+    holds(
+        r#"save() { ends '0 3' $LB backup src src/cache/kept 'back\slash' file gone -x -e cache -e '*.tmp'; }
+        build src 1; build src/cache 1; build src/cache/kept 1; build 'back\slash' 1; build gone 1
+        echo 1 > file; echo '*.log' > src/.lifeboatignore; mkdir src/disk src/later
+        mount -t tmpfs none src/disk; build src/disk 1; save
+        test -z "$($LB diff latest live:)"
+        for tree in src src/cache src/cache/kept 'back\slash' src/disk; do build "$tree" 2; done
+        touch src/new.tmp src/Dir/new.log src/Dir/new; echo 2 > file; rm -r gone src/File; mkdir src/File
+        mount -t tmpfs none src/later; build src/later 2
+        $LB diff latest live: | sort > live; $LB diff latest:$PWD/src/Dir live: | sort > part
+        $LB snapshots --json | grep -oE '[0-9a-f]{32}' | head -1 > first; save
+        $LB diff $(cat first) latest | sort > next; test $(wc -l < next) -gt 15
+        diff live next; grep /src/Dir/ next | diff part -"#,
+    );
+}
