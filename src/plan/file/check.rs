@@ -17,6 +17,8 @@ use crate::schema::values::integer;
 const COMPONENTS_MAX: usize = 1000;
 /// The most pairs in which one component waits for another; `order` makes each wait for all before it.
 const WAITS_MAX: usize = 50_000;
+/// The most patterns or names that one component leaves out.
+const EXCLUDED_MAX: usize = 10_000;
 
 /// Parses a plan file, or returns all of its mistakes in line order.
 pub fn check(source: &str) -> Result<PlanFile, Vec<Mistake>> {
@@ -82,6 +84,9 @@ fn component(key: &Key<'_>, table: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {
             let message = format!("`{other}` and `{one}` exclude each other");
             mistakes.push(Mistake::at(second.span(), message).expected("one of them"));
         }
+    }
+    if let Some((_, span)) = texts(table.get("exclude")).into_iter().nth(EXCLUDED_MAX) {
+        mistakes.push(Mistake::at(span, format!("`exclude` has more than {EXCLUDED_MAX} entries")));
     }
     let is_files = texts(table.get("kind")).first().is_some_and(|(kind, _)| *kind == "files");
     if is_files && !table.contains_key("from") {
