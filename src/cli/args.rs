@@ -249,7 +249,7 @@ mod tests {
             let name = command.get_name();
             assert!(command.get_about().is_some(), "{name} has no help");
             let examples = command.get_after_help().map(|text| text.to_string()).unwrap_or_default();
-            let leaf = command.get_subcommands().next().is_none();
+            let leaf = command.get_subcommands().next().is_none() && !command.is_hide_set();
             assert!(!leaf || examples.starts_with("Examples:\n"), "{name} has no examples");
             for arg in command.get_arguments() {
                 assert!(arg.get_help().is_some(), "{name}: {} has no help", arg.get_id());

@@ -24,7 +24,7 @@ use crate::schema::mistake::nearest;
 use crate::store::counters::Counters;
 use crate::store::error::StoreError;
 use crate::store::place;
-use crate::store::replicas::spec::{PRIMARY, ReplicaSpec, Role, SetOptions};
+use crate::store::replicas::spec::{PRIMARY, ReadPolicy, ReplicaSpec, Role, SetOptions};
 use crate::store::tuning::{Notice, Tuning};
 use crate::store::{self, Store};
 use crate::sys::signal;
@@ -241,7 +241,15 @@ impl Context {
             lock_window: repository.lock_window,
             lock_evidence: repository.lock_evidence,
             warm_up_command: repository.warm_up_command.clone(),
-            set: SetOptions { write_quorum: repository.write_quorum, ..SetOptions::default() },
+            set: SetOptions {
+                write_quorum: repository.write_quorum,
+                read_policy: repository
+                    .read_policy
+                    .as_deref()
+                    .and_then(ReadPolicy::parse)
+                    .unwrap_or_default(),
+                ..SetOptions::default()
+            },
             url: repository.url.clone(),
             ..RepositoryChoice::default()
         };

@@ -10,7 +10,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::settings::HOOK_FILE;
 use crate::cli::settings::model::{JobSettings, Settings};
-use crate::cli::{kits, notifying, opening};
+use crate::cli::{former, kits, notifying, opening};
 use crate::health::knowledge::{JobFacts, Knowledge};
 use crate::health::picture::{Health, Problem};
 use crate::health::record::Records;
@@ -32,7 +32,11 @@ pub fn picture(context: &Context, expects: bool) -> Result<Health, Failure> {
     let state = context.state_dir()?;
     let records = Records::open(&state);
     let jobs = jobs(context)?;
+    let expectations = former::expectations(settings);
     if expects {
+        for task in &expectations {
+            records.expected(&task.kind, &task.name, SystemClock.now())?;
+        }
         for job in &jobs {
             records.expected("backup", &job.name, SystemClock.now())?;
         }
@@ -42,6 +46,7 @@ pub fn picture(context: &Context, expects: bool) -> Result<Health, Failure> {
         host: notifying::host(context),
         jobs,
         general: settings.objectives.clone(),
+        expectations,
         records: records.as_of(SystemClock.now()),
         seen: Seen::list(&state),
         undelivered: undelivered(context),

@@ -46,7 +46,12 @@ fn collect(command: &clap::Command, pages: &mut Vec<Page>) {
     let name = command.get_display_name().unwrap_or(command.get_name());
     // Writing to memory cannot fail, and the test of the generated pages would catch an incomplete page.
     pages.push(page(name, 1, &render(command, name).unwrap_or_default()));
-    command.get_subcommands().for_each(|command| collect(command, pages));
+    shown(command).for_each(|command| collect(command, pages));
+}
+
+/// The subcommands that are not hidden.
+fn shown(command: &clap::Command) -> impl Iterator<Item = &clap::Command> {
+    command.get_subcommands().filter(|command| !command.is_hide_set())
 }
 
 fn render(command: &clap::Command, name: &str) -> io::Result<String> {
@@ -158,7 +163,7 @@ fn files(roff: &mut Roff) {
 
 fn see_also(command: &clap::Command, is_root: bool, name: &str, roff: &mut Roff) {
     let parent = name.rsplit_once('-').map_or("lifeboat", |(parent, _)| parent);
-    let own = command.get_subcommands().filter_map(|command| command.get_display_name());
+    let own = shown(command).filter_map(|command| command.get_display_name());
     let mut names: Vec<&str> = own.collect();
     if !is_root {
         names.insert(0, parent);

@@ -76,6 +76,9 @@ fn has_variants(fields: &[Field]) -> bool {
 
 /// Writes one key and, if it is a table, its nested keys.
 fn entry(field: &Field, path: &str, roff: &mut Roff) {
+    if field.is_former {
+        return;
+    }
     let name = format!("{path}{}", field.name);
     let required = if field.is_required { " Required." } else { "" };
     let help = field.help;

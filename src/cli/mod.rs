@@ -16,6 +16,7 @@ pub mod context;
 mod databases;
 pub mod environment;
 pub mod exit;
+pub mod former;
 pub mod global;
 pub mod guarding;
 pub mod guides;

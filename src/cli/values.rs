@@ -22,7 +22,9 @@ pub type Words<T> = [(&'static str, T, &'static str)];
 
 /// A parser that accepts only `words`.
 pub fn one_of<T: Copy + Send + Sync + 'static>(words: &'static Words<T>) -> impl TypedValueParser<Value = T> {
-    let possible = words.iter().map(|(word, _, help)| PossibleValue::new(*word).help(*help));
+    // A word without help is a former spelling.
+    let possible =
+        words.iter().map(|(word, _, help)| PossibleValue::new(*word).help(*help).hide(help.is_empty()));
     PossibleValuesParser::new(possible).try_map(|given| {
         let found = words.iter().find(|(word, ..)| *word == given);
         found.map(|(_, value, _)| *value).ok_or("unknown word")

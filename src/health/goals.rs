@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::base::time::Timestamp;
 use crate::health::picture::{Goal, JobHealth, RepositoryHealth, ago, span};
-use crate::health::record::Attempt;
+use crate::health::record::{Attempt, Record};
 use crate::notify::alarm::{Lapse, advice};
 use crate::notify::event::{Event, Outcome};
 use crate::text::escape::shell;
@@ -19,7 +19,7 @@ impl Goal {
 
     /// The problem's key. A failed task and an overdue one share a key, so they are resolved together.
     pub fn key(&self) -> String {
-        key(self.kind, &self.host, &self.name)
+        key(&self.kind, &self.host, &self.name)
     }
 
     /// The event for a missed goal, or for one that is met again.
@@ -47,7 +47,7 @@ impl Goal {
 
     /// True if the goal concerns a job rather than its repository.
     pub fn is_of_job(&self) -> bool {
-        matches!(self.kind, "backup" | "drill" | "recovery")
+        matches!(self.kind.as_str(), "backup" | "drill" | "recovery")
     }
 }
 
@@ -72,7 +72,7 @@ fn drill_command(name: &str) -> String {
 }
 
 struct RecurringTask<'a> {
-    kind: &'static str,
+    kind: &'a str,
     name: String,
     /// `host` runs the task; `of` is the host that owns the data.
     host: &'a str,
@@ -101,10 +101,42 @@ impl RecurringTask<'_> {
             text.push_str(&format!("; {failed}"));
         }
         let recurrence = Some((self.of.to_owned(), self.last, self.every?));
-        let RecurringTask { kind, name, host, command, .. } = self;
-        let (host, due) = (host.to_owned(), Some(due));
-        Some(Goal { kind, name, host, is_missed, due, text, command, recurrence })
+        let RecurringTask { kind, name, host, command, attempt, .. } = self;
+        let (kind, host, due) = (kind.to_owned(), host.to_owned(), Some(due));
+        let last_outcome = attempt.map(|attempt| attempt.outcome);
+        Some(Goal { kind, name, host, is_missed, due, text, command, recurrence, last_outcome })
     }
+}
+
+/// The goal that the machine `here` does a task of this `kind` for `name` at least once in `every`.
+pub fn recurring(
+    (kind, name): (&str, &str),
+    every: Duration,
+    record: Option<&Record>,
+    here: &str,
+    now: Timestamp,
+) -> Option<Goal> {
+    let command = match kind {
+        "backup" => backup_command(name),
+        "drill" => drill_command(name),
+        "check" | "prune" | "replica-sync" | "lock-audit" | "lock-extend" => {
+            format!("lifeboat {} --repo {}", kind.replace('-', " "), shell(name))
+        }
+        "replica" => format!("lifeboat replica status --repo {}", shell(name)),
+        _ => "lifeboat man monitoring".into(),
+    };
+    let task = RecurringTask {
+        kind,
+        name: name.to_owned(),
+        host: here,
+        of: here,
+        every: Some(every),
+        last: record.and_then(Record::done_at),
+        since: record.map_or(now, |record| record.known_since),
+        attempt: record.and_then(|record| record.last.as_ref()),
+        command,
+    };
+    task.goal(kind, now)
 }
 
 /// The goals of `job` and its `repository`, as seen from the machine `here`.
@@ -149,7 +181,7 @@ fn recovery(job: &JobHealth, here: &str) -> Option<Goal> {
     let limit = job.objectives.rto?.as_secs_f64();
     let took = job.recovery_seconds?;
     Some(Goal {
-        kind: "recovery",
+        kind: "recovery".into(),
         name: job.job.clone(),
         host: here.to_owned(),
         is_missed: took > limit,
@@ -157,6 +189,7 @@ fn recovery(job: &JobHealth, here: &str) -> Option<Goal> {
         text: format!("the last drill took {}; the limit is {}", span(took as i64), span(limit as i64)),
         command: drill_command(&job.job),
         recurrence: None,
+        last_outcome: None,
     })
 }
 
@@ -181,8 +214,8 @@ fn of_repository(
     };
     let checked = check("", wanted.check_every, repository.checked, "");
     let read = check("/data", wanted.verified_within, repository.all_read_since, " --read-data");
-    let standing = |kind, is_missed, text, command: &str| Goal {
-        kind,
+    let standing = |kind: &str, is_missed, text, command: &str| Goal {
+        kind: kind.to_owned(),
         name: name.clone(),
         host: here.to_owned(),
         is_missed,
@@ -190,6 +223,7 @@ fn of_repository(
         text,
         command: format!("lifeboat {command} --repo {}", shell(name)),
         recurrence: None,
+        last_outcome: None,
     };
     let replicas = wanted.replicas.zip(repository.complete_replicas()).map(|(limit, complete)| {
         let stores = repository.replicas.as_ref().map_or(0, Vec::len).max(1) as u64;

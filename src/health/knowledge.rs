@@ -1,7 +1,9 @@
 //! Combines run records and repository state by job and repository.
 
+use std::time::Duration;
+
 use crate::base::time::Timestamp;
-use crate::health::goals::goals;
+use crate::health::goals::{goals, recurring};
 use crate::health::objectives::Objectives;
 use crate::health::picture::{Health, JobHealth, Problem, RepositoryHealth};
 use crate::health::record::{Day, Figures, Record};
@@ -9,6 +11,15 @@ use crate::health::seen::Seen;
 
 /// The period over which growth is computed, in days.
 const GROWTH_DAYS: i64 = 30;
+
+/// A task that this machine has to do regularly, apart from the objectives of its jobs.
+#[derive(Clone, Debug)]
+pub struct Expectation {
+    /// As in records.
+    pub kind: String,
+    pub name: String,
+    pub every: Duration,
+}
 
 #[derive(Clone, Debug)]
 pub struct JobFacts {
@@ -27,6 +38,7 @@ pub struct Knowledge {
     pub jobs: Vec<JobFacts>,
     /// Default objectives, for jobs configured only on other hosts.
     pub general: Objectives,
+    pub expectations: Vec<Expectation>,
     pub records: Vec<Record>,
     pub seen: Vec<Seen>,
     /// Notifications that have not been delivered yet.
@@ -151,14 +163,20 @@ impl Health {
             let repository = repositories.iter().find(|one| one.repository == job.repository);
             job.goals = goals(job, repository.unwrap_or(&RepositoryHealth::default()), &knowledge.host, now);
         }
+        let goal = |Expectation { kind, name, every }: &Expectation| {
+            recurring((kind, name), *every, knowledge.record(kind, name), &knowledge.host, now)
+        };
+        let expected: Vec<_> = knowledge.expectations.iter().filter_map(goal).collect();
         let mut health = Self {
             schema: "lifeboat.status/1",
             time: now,
             host: knowledge.host.clone(),
-            is_met: jobs.iter().flat_map(|job| &job.goals).all(|goal| !goal.is_missed),
-            has_objectives: jobs.iter().any(|job| job.objectives != Objectives::default()),
+            is_met: jobs.iter().flat_map(|job| &job.goals).chain(&expected).all(|goal| !goal.is_missed),
+            has_objectives: !expected.is_empty()
+                || jobs.iter().any(|job| job.objectives != Objectives::default()),
             jobs,
             repositories,
+            expected,
             problems: Vec::new(),
             undelivered: knowledge.undelivered,
         };

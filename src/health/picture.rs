@@ -8,12 +8,13 @@ use serde::Serialize;
 use crate::base::time::Timestamp;
 use crate::health::objectives::Objectives;
 use crate::health::record::{Attempt, Day, Figures, Replica};
+use crate::notify::event::Outcome;
 
 /// One objective of one job, or of its repository.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 pub struct Goal {
     /// As in events: `backup`, `check`, `drill`, `recovery`, `replica`, `lock-audit`.
-    pub kind: &'static str,
+    pub kind: String,
     /// The job's name, or the repository's.
     pub name: String,
     pub host: String,
@@ -27,6 +28,9 @@ pub struct Goal {
     /// For recurring tasks: the host that owns the data, the last success, and its maximum age.
     #[serde(skip)]
     pub recurrence: Option<(String, Option<Timestamp>, Duration)>,
+    /// For recurring tasks: how the last attempt ended.
+    #[serde(skip)]
+    pub last_outcome: Option<Outcome>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Serialize)]
@@ -132,6 +136,9 @@ pub struct Health {
     pub has_objectives: bool,
     pub jobs: Vec<JobHealth>,
     pub repositories: Vec<RepositoryHealth>,
+    /// Goals that belong to no job.
+    #[serde(skip)]
+    pub expected: Vec<Goal>,
     pub problems: Vec<Problem>,
     pub undelivered: u64,
 }
@@ -140,7 +147,7 @@ impl Health {
     /// All goals, deduplicated. If several jobs set the same repository goal, the strictest wins.
     pub fn goals(&self) -> Vec<&Goal> {
         let mut strictest: BTreeMap<String, &Goal> = BTreeMap::new();
-        for goal in self.jobs.iter().flat_map(|job| &job.goals) {
+        for goal in self.jobs.iter().flat_map(|job| &job.goals).chain(&self.expected) {
             let one = strictest.entry(goal.key()).or_insert(goal);
             if (!goal.is_missed, goal.due) < (!one.is_missed, one.due) {
                 *one = goal;
@@ -156,8 +163,9 @@ impl Health {
     /// Keeps only one job, with its goals and problems.
     pub fn only(&mut self, job: &str) {
         self.jobs.retain(|one| one.job == job);
-        self.is_met = self.jobs.iter().flat_map(|job| &job.goals).all(|goal| !goal.is_missed);
         let about: Vec<&String> = self.jobs.iter().flat_map(|job| [&job.job, &job.repository]).collect();
+        self.expected.retain(|goal| about.contains(&&goal.name));
+        self.is_met = self.goals().iter().all(|goal| !goal.is_missed);
         self.problems.retain(|problem| problem.about == SCHEDULE || about.contains(&&problem.about));
     }
 }
@@ -187,7 +195,6 @@ mod tests {
     use crate::health::record::Records;
     use crate::health::record::tests::{attempt, time};
     use crate::health::seen::{Seen, Series};
-    use crate::notify::event::Outcome;
 
     const HOUR: i64 = 3600;
 
@@ -210,6 +217,7 @@ mod tests {
             host: "web1".into(),
             jobs: vec![job("etc", hours(200)), job("home", hours(50))],
             general: Objectives::default(),
+            expectations: Vec::new(),
             records: records.list(),
             seen: vec![Seen {
                 repository: "main".into(),

@@ -18,7 +18,7 @@ impl Health {
         let missed: Vec<&Goal> = self.goals().into_iter().filter(|goal| goal.is_missed).collect();
         let mut problems: Vec<Problem> = missed.iter().copied().map(Problem::from).collect();
         let is_told =
-            |kind: &str, name: &str| missed.iter().any(|goal| (goal.kind, &*goal.name) == (kind, name));
+            |kind: &str, name: &str| missed.iter().any(|goal| (&*goal.kind, &*goal.name) == (kind, name));
         for record in &knowledge.records {
             if !is_told(&record.kind, &record.name) {
                 problems.extend(self.failure(record));

@@ -5,6 +5,8 @@
 //! `Records::list`. The last success and its figures survive later failures. Daily summaries are kept for a
 //! year.
 
+mod early;
+
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -325,8 +327,11 @@ impl Records {
 
     /// Loads one record. A damaged record is treated as missing.
     pub fn load(&self, kind: &str, name: &str) -> Option<Record> {
-        let bytes = read_bounded(&self.path(kind, name), RECORD_MAX_BYTES).ok()?;
-        serde_json::from_slice(&bytes).ok()
+        let path = self.path(kind, name);
+        match read_bounded(&path, RECORD_MAX_BYTES) {
+            Ok(bytes) => serde_json::from_slice(&bytes).ok(),
+            Err(_) => early::read(&self.dir.with_file_name(early::DIRECTORY).join(path.file_name()?)),
+        }
     }
 
     pub fn note(&self, kind: &str, name: &str, mut attempt: Attempt) -> Result<(), SysError> {
@@ -376,6 +381,9 @@ impl Records {
             serde_json::from_slice::<Record>(&read_bounded(&path, RECORD_MAX_BYTES).ok()?).ok()
         };
         let mut records: Vec<Record> = files.filter_map(|file| read(file.path())).collect();
+        let early = fs::read_dir(self.dir.with_file_name(early::DIRECTORY)).into_iter().flatten().flatten();
+        let early = early.filter(|file| !self.dir.join(file.file_name()).exists());
+        records.extend(early.filter_map(|file| early::read(&file.path())));
         records.sort_by(|left, right| (&left.kind, &left.name).cmp(&(&right.kind, &right.name)));
         records
     }

@@ -4,6 +4,8 @@
 //! that determines what `apply` does. The forecast is not part of it: times and free space change from hour
 //! to hour, but building the same plan again must give the same id.
 
+mod early;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
@@ -34,6 +36,10 @@ pub struct Plan {
     /// Everything that determines what `apply` does.
     pub content: Content,
     pub forecast: Forecast,
+    /// The file of a plan that the first release built. The id is that of its content, so it is written as it
+    /// was.
+    #[serde(skip)]
+    as_built: Option<serde_json::Value>,
 }
 
 /// Everything that determines what `apply` does.
@@ -286,18 +292,22 @@ impl Content {
 impl Plan {
     pub fn new(content: Content, forecast: Forecast) -> Result<Self, PlanError> {
         let id = id_of(&content)?;
-        Ok(Self { schema: SCHEMA.to_owned(), id, content, forecast })
+        Ok(Self { schema: SCHEMA.to_owned(), id, content, forecast, as_built: None })
     }
 
     /// Reads a plan, and verifies its id.
     pub fn read(path: &Path) -> Result<Self, PlanError> {
         let text = read_text(path, PLAN_MAX_BYTES).map_err(PlanError::Read)?;
         let broken = |why: String| PlanError::Broken { path: path.to_owned(), why };
-        let mut plan: Self = serde_json::from_str(&text).map_err(|error| broken(error.to_string()))?;
+        let plan = match serde_json::from_str::<Self>(&text) {
+            Ok(plan) if id_of(&plan.content)? == plan.id => Ok(plan),
+            other => early::read(text.as_bytes()).map_or(other, Ok),
+        };
+        let mut plan = plan.map_err(|error| broken(error.to_string()))?;
         if plan.schema != SCHEMA {
             return Err(broken(format!("its schema is {:?}, not {SCHEMA}", plan.schema)));
         }
-        if id_of(&plan.content)? != plan.id {
+        if plan.as_built.is_none() && id_of(&plan.content)? != plan.id {
             return Err(broken("it was changed after it was built".into()));
         }
         for step in &mut plan.content.steps {
@@ -309,9 +319,14 @@ impl Plan {
     }
 
     pub fn write(&self, path: &Path) -> Result<(), PlanError> {
-        let mut bytes = canonical(self)?;
+        let mut bytes = self.as_built.as_ref().map_or_else(|| canonical(self), canonical)?;
         bytes.push(b'\n');
         atomic_write(path, &bytes).map_err(PlanError::Write)
+    }
+
+    /// The plan as `--json` prints it.
+    pub fn document(&self) -> Result<serde_json::Value, PlanError> {
+        early::document(self)
     }
 
     /// The abbreviated id, for display.

@@ -125,7 +125,8 @@ impl Walk<'_, '_> {
             match known.iter().find(|field| field.name == name) {
                 Some(field) => self.value(value, field.kind, name, fields),
                 None => {
-                    let names: Vec<&str> = known.iter().map(|field| field.name).collect();
+                    let current = known.iter().filter(|field| !field.is_former);
+                    let names: Vec<&str> = current.map(|field| field.name).collect();
                     let mistake = Mistake::at(key.span(), format!("{of} has no key `{name}`"));
                     let expected = format!("one of {}", names.join(", "));
                     self.mistakes.push(mistake.expected(expected).suggest(name, names));
@@ -220,6 +221,7 @@ impl Walk<'_, '_> {
             Kind::Value(_, judge) => Some(judge(inner)),
             Kind::Text | Kind::Texts | Kind::Path | Kind::Paths => text.map(|_| Ok(())),
             Kind::Word(words) | Kind::Words(words) => return self.word(value, words, kind, name),
+            Kind::Variant(variants) if variants.iter().any(|variant| variant.is_called(text)) => return,
             Kind::Variant(variants) => {
                 let words: Vec<&str> = variants.iter().map(|variant| variant.word).collect();
                 return self.word(value, &words, kind, name);
@@ -296,7 +298,7 @@ fn known_fields(table: &DeTable<'_>, fields: &[Field], of: &str) -> (Vec<Field>,
     });
     let Some((tag, variants)) = tag else { return (fields.to_vec(), of.to_owned()) };
     let word = table.get(tag).and_then(|value| value.get_ref().as_str());
-    match variants.iter().find(|variant| Some(variant.word) == word) {
+    match variants.iter().find(|variant| variant.is_called(word)) {
         Some(variant) => {
             let own: Vec<Field> = variant.fields.concat();
             let common = fields.iter().filter(|field| !own.iter().any(|own| own.name == field.name));

@@ -86,13 +86,13 @@ impl<T: Written> Written for BTreeMap<String, T> {
 
 /// Defines the struct and the schema keys of each table. A key's doc comment becomes its description in the
 /// manual. Its Rust type determines the accepted values, unless a `Kind` restricts them, as in `port:
-/// Option<u16> = Kind::Integer(1, 65_535)`. `[required]` after the type makes the key mandatory, and `=>
-/// #[arg(…)]` at the end also makes it a command-line option.
+/// Option<u16> = Kind::Integer(1, 65_535)`. `[required]` after the type makes the key mandatory,
+/// `[former]` hides it, and `=> #[arg(…)]` at the end also makes it a command-line option.
 macro_rules! keys {
     ($($(#[$about:meta])* pub struct $table:ident {
         $(
             $(#[doc = $help:tt])+
-            $key:ident: $type:ty $([$required:ident])? $(= $kind:expr)? $(=> #[$attribute:meta])?,
+            $key:ident: $type:ty $([$mark:ident])? $(= $kind:expr)? $(=> #[$attribute:meta])?,
         )*
     })+) => {
         $($(#[$about])*
@@ -113,7 +113,8 @@ macro_rules! keys {
                 kind: crate::schema::keys::keys!(@kind $type $(, $kind)?),
                 // Strip the doc comment's leading space.
                 help: concat!($($help),+).split_at(1).1,
-                is_required: !stringify!($($required)?).is_empty(),
+                is_required: matches!(stringify!($($mark)?).as_bytes(), b"required"),
+                is_former: matches!(stringify!($($mark)?).as_bytes(), b"former"),
             }),*];
         }
 

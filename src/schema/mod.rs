@@ -76,12 +76,16 @@ pub struct Field {
     /// The key's description in the manual.
     pub help: &'static str,
     pub is_required: bool,
+    /// True for a key of an earlier release. It is accepted, but neither documented nor suggested.
+    pub is_former: bool,
 }
 
 /// A kind of table, with the keys that only this kind has.
 #[derive(Clone, Copy, Debug)]
 pub struct Variant {
     pub word: &'static str,
+    /// What an earlier release called it; accepted, but neither documented nor suggested.
+    pub former_word: Option<&'static str>,
     /// The variant's description in the manual.
     pub help: &'static str,
     /// The variant's keys, in groups that can be shared between variants.
@@ -90,15 +94,30 @@ pub struct Variant {
 
 /// An optional key.
 pub const fn field(name: &'static str, kind: Kind, help: &'static str) -> Field {
-    Field { name, kind, help, is_required: false }
+    Field { name, kind, help, is_required: false, is_former: false }
 }
 
 pub const fn required(name: &'static str, kind: Kind, help: &'static str) -> Field {
-    Field { name, kind, help, is_required: true }
+    Field { name, kind, help, is_required: true, is_former: false }
+}
+
+/// A key of an earlier release.
+pub const fn former(name: &'static str, kind: Kind) -> Field {
+    Field { name, kind, help: "", is_required: false, is_former: true }
 }
 
 pub const fn variant(word: &'static str, help: &'static str, fields: &'static [&'static [Field]]) -> Variant {
-    Variant { word, help, fields }
+    Variant { word, former_word: None, help, fields }
+}
+
+impl Variant {
+    pub const fn formerly(self, word: &'static str) -> Self {
+        Self { former_word: Some(word), ..self }
+    }
+
+    pub fn is_called(&self, word: Option<&str>) -> bool {
+        word.is_some_and(|word| word == self.word || Some(word) == self.former_word)
+    }
 }
 
 impl Kind {

@@ -67,7 +67,7 @@ fn schemas_in(directory: &Path, found: &mut BTreeSet<String>) {
 }
 
 /// The schemas of lifeboat-json(7), each with its fields.
-fn documents() -> BTreeMap<&'static str, BTreeSet<&'static str>> {
+pub fn documents() -> BTreeMap<&'static str, BTreeSet<&'static str>> {
     let guide = GUIDES.iter().find(|guide| guide.name == "json").unwrap();
     let sections = guide.markdown.split("\n### ").skip(1);
     let fields = |section: &'static str| {
@@ -86,6 +86,7 @@ fn every_json_document_is_in_the_manual_and_none_besides() {
     for record in ["lifeboat.evidence/1", "lifeboat.epoch/1", "lifeboat.decision/1", "lifeboat.removal/1"] {
         assert!(found.remove(record), "records in the repository are not printed: {record}");
     }
+    assert!(found.remove("lifeboat.gc-state/1"), "nor is the barrier for the first release");
     let listed: BTreeSet<String> = documents().into_keys().map(str::to_owned).collect();
     assert_eq!(listed, found, "docs/json.md and the sources differ");
 }

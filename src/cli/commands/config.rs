@@ -6,11 +6,11 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::opening;
 use crate::cli::published::{Row, SiteFiles};
 use crate::cli::settings::model::Settings;
 use crate::cli::settings::{self, SettingsError, doubts};
 use crate::schema::mistake::{self, Mistake};
+use crate::cli::{former, opening};
 use crate::text::{escape, format};
 
 /// Commands for the configuration.
@@ -70,6 +70,7 @@ fn check(path: &Path, context: &Context) -> CommandResult {
         warnings.extend(doubts::of_patterns(&source, &loaded, &context.environment.home()));
         warnings.sort_by_key(|warning| warning.span.start);
     }
+    let former = former::used(&loaded);
     if context.output.json {
         context.output.document(&object! {
             schema: "lifeboat.config-check/1",
@@ -79,8 +80,13 @@ fn check(path: &Path, context: &Context) -> CommandResult {
             jobs: loaded.job.keys().map(String::as_str).collect::<Vec<_>>(),
             mistakes: &mistakes,
             warnings: &warnings,
+            former: &former,
         })?;
     } else if mistakes.is_empty() {
+        for used in &former {
+            let key = escape::text(&used.key);
+            context.output.text(&format!("{key} is a key of an earlier release; {}\n", used.instead))?;
+        }
         let repositories = format::counted(loaded.repository.len() as u64, "repository", "repositories");
         let jobs = format::counted(loaded.job.len() as u64, "job", "jobs");
         let shown: String = warnings.iter().map(|one| one.for_people(path, context.output.style)).collect();

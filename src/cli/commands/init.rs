@@ -72,6 +72,10 @@ pub struct Args {
     /// A remark on the first key slots, shown by `key list`
     #[arg(long, value_name = "TEXT")]
     pub label: Option<String>,
+
+    /// Has no effect
+    #[arg(long, hide = true)]
+    pub allow_unsafe_store: bool,
 }
 
 /// Refuses an invalid URL, or a directory that holds anything but the remains of an interrupted `init`.
@@ -186,6 +190,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             fingerprint: fingerprint.to_hex(),
             slots: recipients.iter().map(SlotRecipient::describe).collect::<Vec<_>>(),
             exclusive_create: repository.config().has_exclusive_create(),
+            settle_seconds: None::<f64>,
         };
         return context.output.document(&document);
     }

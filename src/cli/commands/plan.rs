@@ -122,6 +122,7 @@ pub struct InitArgs {
 const TARGET_KINDS: &Words<TargetKind> = &[
     ("bare-metal", TargetKind::BareMetal, "Empty disks, from a rescue system"),
     ("running-system", TargetKind::RunningSystem, "The freshly installed system that is running"),
+    ("converge", TargetKind::RunningSystem, ""),
     ("sandbox", TargetKind::Sandbox, "A separate place that is removed at the end"),
 ];
 

@@ -1,5 +1,6 @@
 //! `lifeboat replica`: manages the stores of a repository that has several.
 
+mod former;
 pub mod heal;
 mod remove;
 pub mod status;
@@ -54,6 +55,15 @@ pub enum Command {
             "If the others have everything, delete its contents.",
     })]
     Remove(RemoveArgs),
+    /// Fill a new replica from the others; see `replica sync`
+    #[command(hide = true)]
+    Add(former::AddArgs),
+    /// Replace damaged copies with good ones; see `replica sync --deep`
+    #[command(hide = true)]
+    Heal,
+    /// Compare the replicas, with exit status 4 if one lacks an object; see `replica status`
+    #[command(hide = true)]
+    Verify(StatusArgs),
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -93,8 +103,10 @@ pub struct RemoveArgs {
 /// Runs the command, and sends notifications about the replicas.
 pub fn run(command: &Command, context: &Context) -> CommandResult {
     let (kind, is_deep) = match command {
-        Command::Status(args) => ("replica", args.deep),
+        Command::Status(args) | Command::Verify(args) => ("replica", args.deep),
         Command::Sync(args) => ("replica-sync", args.deep),
+        Command::Heal => ("replica", true),
+        Command::Add(args) => return former::add(args, context),
         Command::List => return status::list(context),
         Command::Remove(args) => return remove::run(args, context),
     };
@@ -105,6 +117,8 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
     }
     notifying::reported(context, activity, |activity| match command {
         Command::Sync(args) => sync::run(args, context, &mut activity.figures),
+        Command::Heal => former::heal(context, &mut activity.figures),
+        Command::Verify(_) => former::verify(context, is_deep),
         _ => status::status(context, is_deep, &mut activity.figures),
     })
 }

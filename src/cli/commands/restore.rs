@@ -121,6 +121,14 @@ pub struct Args {
     #[command(flatten)]
     pub trust: TrustArgs,
 
+    /// As --trusted, for devices only
+    #[arg(long, hide = true, conflicts_with = "untrusted")]
+    pub allow_devices: bool,
+
+    /// As --trusted, for setuid and setgid bits and file capabilities only
+    #[arg(long, hide = true, conflicts_with = "untrusted")]
+    pub allow_setuid: bool,
+
     #[command(flatten)]
     pub cold: ColdArgs,
 }
@@ -203,7 +211,7 @@ pub struct TrustArgs {
     pub untrusted: bool,
 
     /// Restore them even if the key that signed the snapshot has been removed from the repository
-    #[arg(long, conflicts_with = "untrusted", aliases = ["allow-setuid", "allow-devices"])]
+    #[arg(long, conflicts_with = "untrusted")]
     pub trusted: bool,
 }
 
@@ -264,7 +272,8 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
             .note("owners are restored by number: the snapshot is of a whole system, with its own accounts");
     }
     let progress = context.output.progress();
-    let consent = Consent::to_all(args.trust.answer());
+    let answer = |is_allowed: bool| args.trust.answer().or(is_allowed.then_some(true));
+    let consent = Consent { privileges: answer(args.allow_setuid), devices: answer(args.allow_devices) };
     let guards = Guards {
         protected: &guarding::protected(Some(&context.repository(None)?), context)?,
         trust: Trust::of(indexed.repository(), &snapshot, consent),

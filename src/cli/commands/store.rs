@@ -81,6 +81,10 @@ pub struct PolicyArgs {
     /// The partition: aws, aws-cn or aws-us-gov
     #[arg(long, value_name = "NAME", default_value = "aws", value_parser = ["aws", "aws-cn", "aws-us-gov"])]
     pub partition: String,
+
+    /// Has no effect
+    #[arg(long, hide = true)]
+    pub time_based: bool,
 }
 
 pub fn run(command: &Command, context: &Context) -> CommandResult {

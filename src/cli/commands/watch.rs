@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::time::Clock as _;
+use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::commands::schedule;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
@@ -60,10 +60,38 @@ struct Document {
     /// Number of objectives in an alarm state, plus one for an inactive schedule.
     alarms: usize,
     goals: Vec<Goal>,
+    /// Number of `expectations` that are overdue.
+    overdue: usize,
+    expectations: Vec<Expected>,
     #[serde(skip)]
     schedule: Option<Problem>,
     delivered: usize,
     pending: usize,
+}
+
+/// A goal that a task is done regularly.
+#[derive(Serialize)]
+struct Expected {
+    kind: String,
+    name: String,
+    every_seconds: u64,
+    state: &'static str,
+    last_done: Option<Timestamp>,
+    last_outcome: Option<EventOutcome>,
+    due: i64,
+}
+
+fn expected(goal: &Goal, now: Timestamp) -> Option<Expected> {
+    let (_, last_done, every) = goal.recurrence.as_ref()?;
+    Some(Expected {
+        kind: goal.kind.clone(),
+        name: goal.name.clone(),
+        every_seconds: every.as_secs(),
+        state: if goal.is_alarming(now) { "overdue" } else { "in-time" },
+        last_done: *last_done,
+        last_outcome: goal.last_outcome,
+        due: goal.due?,
+    })
 }
 
 pub fn run(args: &Args, context: &Context) -> CommandResult {
@@ -138,6 +166,8 @@ fn look(args: &Args, context: &Context, notifications: &Notifications) -> Result
         schema: "lifeboat.watch/1",
         alarms: goals.iter().filter(|goal| goal.is_alarming(now)).count() + usize::from(schedule.is_some()),
         schedule,
+        overdue: goals.iter().filter(|goal| goal.recurrence.is_some() && goal.is_alarming(now)).count(),
+        expectations: goals.iter().filter_map(|goal| expected(goal, now)).collect(),
         goals,
         delivered: done.delivered,
         pending: done.pending,

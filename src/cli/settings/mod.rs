@@ -84,6 +84,7 @@ pub fn parse(source: &str, path: &Path, environment: &Environment) -> Result<Set
         repository.url = repository.s3.fold(&repository.url);
     }
     for job in settings.job.values_mut() {
+        job.objectives.rpo = job.objectives.rpo.or(job.expect_every);
         job.objectives = job.objectives.or(&settings.objectives);
     }
     Ok(settings)

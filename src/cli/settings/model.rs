@@ -146,6 +146,8 @@ keys! {
         notify: Vec<RuleSettings> = RULES,
         /// Objectives for this job only, such as { rpo = "2h" }; the rest come from [objectives].
         objectives: Objectives,
+        /// The job's `rpo`.
+        expect_every: Option<Duration> [former],
     }
 
     /// `stream = { … }` of a job.

@@ -8,7 +8,7 @@ use crate::repo::config::fingerprint;
 use crate::schema::Kind;
 use crate::schema::keys::keys;
 use crate::store::foreign;
-use crate::store::replicas::spec;
+use crate::store::replicas::spec::{self, ReadPolicy};
 use crate::store::s3::options::with_option;
 use crate::sys::home::Home;
 
@@ -70,6 +70,9 @@ keys! {
         /// How many required replicas must store an object before a write succeeds (default and minimum: more
         /// than half of them).
         write_quorum: Option<usize> = Kind::Integer(1, 16),
+        /// Which replica is read: the one expected to finish first (`fastest`, the default), each in turn,
+        /// the one with the fewest requests under way, or always the same one for an object (`hash`).
+        read_policy: Option<String> = Kind::Word(ReadPolicy::WORDS),
         /// A command for `sh -c` that warms objects up if the store cannot do it itself; `restore --warm-up`
         /// passes their keys, one per line.
         warm_up_command: Option<String>,
@@ -83,6 +86,10 @@ keys! {
         s3: S3Settings,
         /// Notification rules for this repository's checks, restores and replicas.
         notify: Vec<RuleSettings> = RULES,
+        /// How much time may lie between two checks.
+        check_every: Option<Duration> [former],
+        /// How much time may lie between two runs of `replica sync`.
+        replica_sync_every: Option<Duration> [former],
     }
 
     /// `[[repository.NAME.replica]]`.
@@ -113,10 +120,20 @@ keys! {
         profile: Option<String>,
         /// Certificates (PEM) to trust in addition to the system's (default: AWS_CA_BUNDLE).
         ca_bundle: Option<PathBuf>,
+        /// An HTTP proxy, such as "http://proxy:3128" (default: HTTPS_PROXY, HTTP_PROXY and NO_PROXY).
+        proxy: Option<String>,
+        /// The server-side encryption that every upload asks for: "AES256", "aws:kms" or "aws:kms:dsse"
+        /// (default: the bucket's own).
+        sse: Option<String>,
+        /// The id, alias or ARN of the KMS key for that.
+        sse_kms_key: Option<String>,
+        /// Agree to pay for requests and downloads, as a bucket with Requester Pays demands.
+        request_payer: Option<bool>,
         /// The storage class for packs of file contents, such as "STANDARD_IA", "GLACIER" or "DEEP_ARCHIVE";
         /// objects that every command needs stay in the default class.
         storage_class: Option<String>,
-        /// "on" (the default), or "off" for servers that refuse uploads with checksums.
+        /// The checksum of uploads: "crc32" or "on" (the default), "crc32c", "crc64nvme", or "off" for
+        /// servers that refuse checksums.
         checksum: Option<String>,
         /// How long the server may be unresponsive (default: 30s).
         timeout: Option<String> = Kind::Duration,
@@ -126,6 +143,20 @@ keys! {
         lock: Option<String>,
         /// The duration of a lock, from when an object is written or its lock is renewed (default: 30d).
         lock_for: Option<String> = Kind::Duration,
+        /// The storage class for packs of file contents; `storage_class` is then that of the rest.
+        storage_class_packs: Option<String> [former],
+        /// `timeout` for connecting.
+        connect_timeout: Option<String> [former] = Kind::Duration,
+        /// `timeout` for the beginning of a response.
+        first_byte_timeout: Option<String> [former] = Kind::Duration,
+        /// `timeout` within a transfer.
+        stall_timeout: Option<String> [former] = Kind::Duration,
+        /// How much is left of a lock when it is renewed.
+        lock_renew: Option<String> [former] = Kind::Duration,
+        /// Has no effect.
+        conditional: Option<String> [former],
+        /// Has no effect.
+        settle: Option<String> [former] = Kind::Duration,
     }
 }
 
@@ -146,6 +177,7 @@ impl S3Settings {
     pub fn fold(&self, url: &str) -> String {
         let path_style = self.path_style.map(|is_wanted| is_wanted.to_string());
         let ca_bundle = self.ca_bundle.as_ref().map(|path| path.to_string_lossy().into_owned());
+        let request_payer = self.request_payer.map(|is_wanted| is_wanted.to_string());
         let options = [
             ("ca-bundle", &ca_bundle),
             ("checksum", &self.checksum),
@@ -157,6 +189,17 @@ impl S3Settings {
             ("region", &self.region),
             ("storage-class", &self.storage_class),
             ("timeout", &self.timeout),
+            ("proxy", &self.proxy),
+            ("sse", &self.sse),
+            ("sse-kms-key", &self.sse_kms_key),
+            ("request-payer", &request_payer),
+            ("storage-class-packs", &self.storage_class_packs),
+            ("connect-timeout", &self.connect_timeout),
+            ("first-byte-timeout", &self.first_byte_timeout),
+            ("stall-timeout", &self.stall_timeout),
+            ("lock-renew", &self.lock_renew),
+            ("conditional", &self.conditional),
+            ("settle", &self.settle),
         ];
         let given = options.into_iter().filter_map(|(name, value)| Some((name, value.as_ref()?)));
         given.fold(url.to_owned(), |url, (name, value)| with_option(&url, name, value))

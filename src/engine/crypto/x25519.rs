@@ -4,9 +4,11 @@ use std::fmt;
 use std::str::FromStr;
 
 use age::secrecy::ExposeSecret;
+use bech32::{Bech32, Hrp};
+use ring::digest;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
 
-use crate::base::secret::SecretText;
+use crate::base::secret::{Secret32, SecretText};
 use crate::crypto::error::CryptoError;
 
 /// The public key, for which objects are encrypted: `age1…`.
@@ -57,6 +59,19 @@ impl Identity {
     /// Generates a new key pair.
     pub fn generate() -> Self {
         Self(age::x25519::Identity::generate())
+    }
+
+    /// The identity whose bytes are SHA-256 of `context` and `seed`. Python's library lacks BLAKE3, and the
+    /// restore script has to compute this too.
+    pub fn derive(context: &str, seed: &Secret32) -> Self {
+        let mut hash = digest::Context::new(&digest::SHA256);
+        hash.update(context.as_bytes());
+        hash.update(seed.expose());
+        let prefix = Hrp::parse_unchecked("age-secret-key-");
+        // Cannot fail: 32 bytes fit into Bech32.
+        let text = bech32::encode_upper::<Bech32>(prefix, hash.finish().as_ref()).expect("short enough");
+        // Cannot fail: any 32 bytes are an identity.
+        Self::parse(&SecretText::new(text)).expect("an identity")
     }
 
     /// The matching public key.

@@ -34,8 +34,10 @@ pub struct Certificate {
     /// Keys in the same group rely on each other's packs.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub group: Option<String>,
-    /// The slot's own recipient, to which later generations of the repository's keys are sealed.
-    pub recipient: Recipient,
+    /// The slot's own recipient, to which later generations of the repository's keys are sealed. Early slots
+    /// have none: see `early`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub recipient: Option<Recipient>,
     pub created: Timestamp,
 }
 
@@ -139,7 +141,7 @@ mod tests {
             role: Role::Writer,
             label: "web1".into(),
             group: None,
-            recipient: Identity::generate().to_recipient(),
+            recipient: Some(Identity::generate().to_recipient()),
             created: Timestamp { seconds: 1, nanos: 2 },
         }
     }

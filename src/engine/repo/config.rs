@@ -214,6 +214,12 @@ impl Config {
         self.capabilities.get(EXCLUSIVE_CREATE).and_then(serde_json::Value::as_bool).unwrap_or(false)
     }
 
+    /// True if the first release made the repository: see `early`. Every later `init` records this
+    /// capability.
+    pub fn is_early(&self) -> bool {
+        !self.capabilities.contains_key(EXCLUSIVE_CREATE)
+    }
+
     /// Records whether exactly one of several racing creates wins.
     pub fn set_exclusive_create(&mut self, is_exclusive: bool) {
         self.capabilities.insert(EXCLUSIVE_CREATE.into(), is_exclusive.into());

@@ -14,8 +14,10 @@ use crate::crypto::recipients::SlotRecipient;
 use crate::repo::certificate::ANY_HOST;
 use crate::repo::config::site::{Site, recognise};
 use crate::repo::config::{ChunkerSpec, Config, ConfigError, config_key};
+use crate::repo::early;
 use crate::repo::keyring::Keyring;
 use crate::repo::open::{OpenError, Repository};
+use crate::repo::slots::SlotInfo;
 use crate::repo::slots::{NewSlot, create_slot, list_slots, slot_key};
 use crate::repo::spare;
 use crate::store::client::Client;
@@ -69,7 +71,10 @@ pub fn rebuild_config(repository: &Repository) -> Result<(), OpenError> {
     let mut config = repository.config().clone();
     // Later generations have an object of their own.
     config.public.generations.truncate(1);
-    if let Some(slot) = list_slots(client)?.first() {
+    let slots = list_slots(client)?;
+    // Slots without a certificate are of the first release, whose repositories are known by this lack.
+    let is_early = |slot: &SlotInfo| matches!(early::certificate(client, &config, &slot.name), Ok(None));
+    if let Some(slot) = slots.first().filter(|_| !slots.iter().any(is_early)) {
         config.set_exclusive_create(try_store(client, &slot_key(&slot.name)?).map_err(OpenError::Store)?);
     }
     if let Some(policy) = client.common_lock() {

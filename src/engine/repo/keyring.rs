@@ -71,7 +71,7 @@ impl Keyring {
             .verify(&config.public.signer, config.public.id)
             .map_err(|source| KeyError::Certificate { slot: origin.into(), source })?;
         let fits = statement.public_key == signing.public()
-            && statement.recipient == contents.identity.0.to_recipient()
+            && statement.recipient == contents.identity.as_ref().map(|field| field.0.to_recipient())
             && statement.role == contents.role;
         if !fits {
             return Err(malformed("its certificate is for another key or role"));
@@ -373,7 +373,7 @@ mod tests {
 
         type Change = fn(&mut Contents);
         let changes: [Change; 9] = [
-            |contents| contents.identity = IdentityField(Identity::generate()),
+            |contents| contents.identity = Some(IdentityField(Identity::generate())),
             |contents| contents.role = Role::Restorer,
             |contents| contents.role = Role::Writer,
             |contents| contents.keys[0].index = IdentityField(Identity::generate()),

@@ -26,6 +26,7 @@ use crate::repo::snapshot::Machine;
 use crate::repo::twins;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
+use crate::sys::file::create_private_dir;
 
 /// This machine's directories for data about repositories.
 #[derive(Clone, Debug)]
@@ -110,6 +111,8 @@ impl Repository {
         if !check_fingerprint(&client, &config, pinned, &paths)? {
             let pinned = Known::of(&paths.state, &client.location()).pin(&config.fingerprint());
             pinned.unwrap_or_else(|error| warn_of_state(&paths, &error));
+        } else {
+            adopt_early_history(&history_dir(&paths.state, config.public.id, &client.location()));
         }
         Ok(Self { client, config, keyring, paths })
     }
@@ -208,6 +211,16 @@ impl Repository {
 pub fn history_dir(state: &Path, id: RepositoryId, location: &str) -> PathBuf {
     let place = Known::of(state, location);
     state.join(id.to_string()).join(format!("history-{}", place.short()))
+}
+
+/// The first release kept the hosts' newest snapshots one directory higher, for all locations alike. They go
+/// to the first location that this machine knew already.
+fn adopt_early_history(history: &Path) {
+    let (early, present) = (history.with_file_name("chain"), history.join("chain"));
+    if early.is_dir() && !present.exists() && create_private_dir(history).is_ok() {
+        // Otherwise the chains continue from the store, as after the loss of the state directory.
+        let _ = std::fs::rename(early, present);
+    }
 }
 
 fn warn_of_state(paths: &LocalPaths, error: &PinError) {

@@ -11,7 +11,8 @@ use bytes::Bytes;
 use crate::crypto::sealed;
 use crate::crypto::sign::PublicKey;
 use crate::repo::certificate::Certificate;
-use crate::repo::config::{GENERATIONS_MAX, Generation, PublicHalves, generations};
+use crate::repo::config::{Config, GENERATIONS_MAX, Generation, PublicHalves, generations};
+use crate::repo::early;
 use crate::repo::keyring::Keyring;
 use crate::repo::layout::KEYS_PREFIX;
 use crate::repo::slots::certificates::{certificate_of, is_renewal, renewal_key};
@@ -31,13 +32,13 @@ pub struct Rotated {
 /// Gives every key slot new keys, except those whose signing keys were `revoked`. Needs a restorer's keyring.
 pub fn rotate(
     client: &Client,
-    public: &PublicHalves,
+    config: &Config,
     keyring: &Keyring,
     revoked: &HashSet<PublicKey>,
 ) -> Result<Rotated, SlotError> {
     let root = keyring.root("rotating the keys")?;
     keyring.need_newest()?;
-    let number = public.generations.len() as u32 + 1;
+    let number = config.public.generations.len() as u32 + 1;
     if number as usize > GENERATIONS_MAX {
         return Err(store_error(StoreError::Unsupported {
             location: client.location(),
@@ -50,13 +51,7 @@ pub fn rotate(
     // `need_newest` and the restorer's role ensure that no private key is missing.
     let all = all.expect("a restorer has all keys");
     let newest = &all[all.len() - 1];
-    let mut holders = Vec::new();
-    for slot in list_slots(client)? {
-        let certificate = certificate_of(client, public, &slot.name)?;
-        if !revoked.contains(&certificate.public_key) {
-            holders.push((slot.name, certificate));
-        }
-    }
+    let holders = holders(client, config, keyring, revoked)?;
     for (slot, certificate) in &holders {
         renew(client, slot, certificate, &keys, newest)?;
     }
@@ -65,6 +60,25 @@ pub fn rotate(
     }
     clear_away(client, newest)?;
     Ok(Rotated { generation: number, slots: holders.into_iter().map(|(slot, _)| slot).collect() })
+}
+
+/// The slots that get new keys. Fails if one would be left without them.
+fn holders(
+    client: &Client,
+    config: &Config,
+    keyring: &Keyring,
+    revoked: &HashSet<PublicKey>,
+) -> Result<Vec<(String, Certificate)>, SlotError> {
+    early::certify_own_slot(client, keyring, config)?;
+    let (mut holders, mut too_old) = (Vec::new(), Vec::new());
+    for slot in list_slots(client)? {
+        match early::certificate(client, config, &slot.name)? {
+            Some(certificate) if revoked.contains(&certificate.public_key) => {}
+            Some(certificate) if certificate.recipient.is_some() => holders.push((slot.name, certificate)),
+            _ => too_old.push(slot.name),
+        }
+    }
+    if too_old.is_empty() { Ok(holders) } else { Err(SlotError::Early { slots: too_old }) }
 }
 
 /// Gives `slot` the newest keys, unless it has them: a rotation passes over a slot that is missing.
@@ -91,7 +105,9 @@ fn renew(
     newest: &Generation,
 ) -> Result<(), SlotError> {
     let keys = keys.iter().map(|keys| keys.of_role(certificate.role)).collect();
-    let sealed = sealed::seal(&certificate.recipient, &Renewal { keys }.encode())
+    let recipient =
+        certificate.recipient.as_ref().ok_or_else(|| SlotError::Early { slots: vec![slot.into()] })?;
+    let sealed = sealed::seal(recipient, &Renewal { keys }.encode())
         .map_err(|source| SlotError::Seal { recipient: slot.into(), source })?;
     spare::create(client, &renewal_key(slot, newest)?, Bytes::from(sealed))
         .map_err(|source| SlotError::store(slot, source))

@@ -142,7 +142,7 @@ pub fn change_recipient(
     recipient: &SlotRecipient,
     prompts: &Arc<dyn Prompts>,
 ) -> Result<SlotName, SlotError> {
-    let name = write_slot(client, keyring.contents(), recipient, prompts)?;
+    let name = write_slot(client, &keyring.completed_contents(), recipient, prompts)?;
     let remains =
         |source| SlotError::OldRemains { old: old.into(), new: name.to_string(), source: Box::new(source) };
     removal::note(client, keyring, old)?;

@@ -457,6 +457,11 @@ impl<'a> Session<'a> {
             (None, _) => (StepState::Left, None),
         };
         let seconds = known.lost_seconds + known.done.map_or(0.0, |(_, seconds)| seconds);
+        let predicted = self.context.plan.forecast.steps.get(&step.id);
+        let is_measured = matches!(known.done, Some((Completion::Now, _)))
+            && known.attempts == 1
+            && known.lost_seconds == 0.0;
+        let bar = predicted.filter(|_| is_measured).map(|bar| bar.low_seconds..=bar.high_seconds);
         StepRecord {
             id: step.id.clone(),
             component: step.component.clone(),
@@ -464,7 +469,8 @@ impl<'a> Session<'a> {
             state,
             attempts: known.attempts,
             seconds,
-            predicted: self.context.plan.forecast.steps.get(&step.id).cloned(),
+            predicted: predicted.cloned(),
+            within_bar: bar.map(|bar| bar.contains(&seconds)),
             cause: self.progress.causes.get(&step.id).copied(),
             why,
         }

@@ -122,6 +122,7 @@ pub struct InterfaceFile {
 #[serde(rename_all = "kebab-case")]
 pub enum TargetKind {
     BareMetal,
+    #[serde(alias = "converge")]
     RunningSystem,
     Sandbox,
 }

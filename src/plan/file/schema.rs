@@ -3,7 +3,7 @@
 use crate::plan::file::model::DiskName;
 use crate::repo::choose::name::SnapshotName;
 use crate::schema::values::{command, pattern};
-use crate::schema::{Field, Kind, PATTERNS, Variant, field, required, variant};
+use crate::schema::{Field, Kind, PATTERNS, Variant, field, former, required, variant};
 use crate::sys::exact_path::ExactPath;
 
 /// The required value of a plan file's `schema` key.
@@ -120,7 +120,8 @@ const TARGETS: &[Variant] = &[
         "running-system",
         "To the running, freshly installed system.",
         &[&[field("root", PATH, "Its root (default: /).")]],
-    ),
+    )
+    .formerly("converge"),
     variant(
         "sandbox",
         "To a separate place that is removed at the end.",
@@ -175,9 +176,9 @@ const COMPONENTS: &[Variant] = &[
     variant("disks", "Partitions, arrays, volumes and encryption.", &[]),
     variant("file-systems", "File systems, made and mounted.", &[]),
     variant("files", "Files of the snapshot.", &[FILES]),
-    variant("packages", "Installed packages.", &[CHOSEN]),
-    variant("users", "Users and groups.", &[CHOSEN]),
-    variant("services", "Enabled services.", &[CHOSEN]),
+    variant("packages", "Installed packages.", &[CHOSEN, UNUSED]),
+    variant("users", "Users and groups.", &[CHOSEN, UNUSED]),
+    variant("services", "Enabled services.", &[CHOSEN, UNUSED]),
     variant("databases", "Dumps, loaded into their servers.", &[DATABASES]),
     variant(
         "containers",
@@ -214,6 +215,8 @@ const FILES: &[Field] = &[
     ),
     field("read_back", Kind::Bool, "Read every file back and compare it with the snapshot."),
 ];
+
+const UNUSED: &[Field] = &[former("method", NAME)];
 
 const CHOSEN: &[Field] = &[
     field("only", Kind::Texts, "Only these names (default: all)."),

@@ -1,7 +1,5 @@
 //! The commands that change key slots: `lifeboat key add`, `remove`, `rotate` and `passwd`.
 
-use std::collections::HashSet;
-
 use serde::Serialize;
 
 use crate::base::role::Role;
@@ -16,12 +14,13 @@ use crate::cli::secrets::PassphraseSource;
 use crate::cli::{kits, replicas};
 use crate::repo::certificate::ANY_HOST;
 use crate::repo::config::Config;
+use crate::repo::early::{self, SigningKeys};
 use crate::repo::epoch_store;
 use crate::repo::open::check_fingerprint;
 use crate::repo::revoke::revoke;
 use crate::repo::rotate;
-use crate::repo::slots::certificates::certificate_of;
 use crate::repo::slots::{NewSlot, change_recipient, check_removable, create_slot, find_slot, remove_slot};
+use crate::repo::snapshot;
 use crate::sys::clock::SystemClock;
 use crate::sys::process;
 use crate::text::{escape, format};
@@ -87,14 +86,12 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
         }
     }
     check_removable(client, keyring, &names)?;
-    let mut snapshots = 0;
+    let (mut snapshots, mut keys) = (0, SigningKeys::default());
     if !args.not_stolen {
-        let mut keys = HashSet::new();
-        for name in &names {
-            keys.insert(certificate_of(client, &repository.config().public, name)?.public_key);
-        }
+        let listed = || snapshot::list_all(client, keyring).map_err(Failure::from);
+        keys = early::signing_keys(&repository, &names, listed)?;
         let _lock = opening::lock_epochs(&repository)?;
-        snapshots = revoke(client, keyring, repository.config(), &keys, SystemClock.now())?;
+        snapshots = revoke(client, keyring, repository.config(), &keys.known, SystemClock.now())?;
     }
     let mut removed: Vec<String> = Vec::new();
     for name in names {
@@ -109,7 +106,13 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
         removed.push(name);
     }
     kits::look_for_key(context, client);
-    let revoked = !args.not_stolen;
+    for slot in &keys.unknown {
+        context.output.warning(&format!(
+            "the key of {slot} is not revoked: the slot is too old to name it, and no snapshot tells which \
+             it is; if it was stolen, revoke its access to the store"
+        ));
+    }
+    let revoked = !args.not_stolen && keys.unknown.is_empty();
     let schema = "lifeboat.key-remove/1";
     context.output.report(&object! { schema, removed: &removed, revoked, snapshots }, || {
         let line = |name: &String| format!("removed {}\n", escape::text(name));
@@ -137,7 +140,7 @@ pub fn rotate(context: &Context) -> CommandResult {
     let repository = opening::changing(context, None, Role::Restorer, "rotating the keys")?;
     let (client, keyring) = (repository.client(), repository.keyring());
     let revoked = epoch_store::newest(client, keyring)?.epoch.revoked.into_iter().collect();
-    let rotated = rotate::rotate(client, &repository.config().public, keyring, &revoked)?;
+    let rotated = rotate::rotate(client, repository.config(), keyring, &revoked)?;
     let (generation, slots) = (rotated.generation, &rotated.slots);
     context.output.report(&object! { schema: "lifeboat.key-rotate/1", generation, slots }, || {
         let count = format::counted(slots.len() as u64, "key slot has", "key slots have");

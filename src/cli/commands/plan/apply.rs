@@ -133,7 +133,7 @@ fn options(args: &ApplyArgs) -> Options {
 fn dry_run(plan: &Plan, options: &Options, context: &Context) -> CommandResult {
     let chosen = choose::choose(plan, options)?;
     if context.output.json {
-        return context.output.document(plan);
+        return context.output.document(&plan.document()?);
     }
     let mut text = String::new();
     if !plan.forecast.warm_up.is_empty() {

@@ -33,7 +33,7 @@ pub fn run(args: &BuildArgs, context: &Context) -> CommandResult {
         plan.write(path)?;
     }
     if context.output.json {
-        context.output.document(&plan)?;
+        context.output.document(&plan.document()?)?;
     } else {
         context.output.text(&summary(&plan))?;
     }

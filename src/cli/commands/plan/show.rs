@@ -38,7 +38,7 @@ pub fn show(args: &ShowArgs, context: &Context) -> CommandResult {
         }
     }
     match args.format {
-        _ if output.json => output.document(&plan),
+        _ if output.json => output.document(&plan.document()?),
         Format::Tree => output.text(&explain::report(&plan, args.whole).text(output.width, output.style)),
         Format::Timeline => {
             let mut report = Report::new(format!("Timeline of {}", plan.content.name));

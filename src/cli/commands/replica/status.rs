@@ -32,6 +32,7 @@ pub fn list(context: &Context) -> CommandResult {
         return context.output.document(&object! {
             schema: "lifeboat.replica-list/1",
             write_quorum: quorum,
+            read_policy: choice.set.read_policy.as_str(),
             replicas: choice.replicas.iter().map(configured).collect::<Vec<_>>(),
         });
     }
@@ -47,6 +48,7 @@ pub fn list(context: &Context) -> CommandResult {
     }
     context.output.table(&table)?;
     context.output.note(&format!("a write succeeds when {quorum} of {required} required replicas have it"));
+    context.output.note(&format!("read policy: {}", choice.set.read_policy.as_str()));
     Ok(Outcome::Done)
 }
 
@@ -93,6 +95,9 @@ pub fn status(context: &Context, is_deep: bool, figures: &mut Figures) -> Comman
                 different: &one.different,
                 unreadable: &one.unreadable,
                 cold: one.cold,
+                missing_objects: one.missing.len(),
+                extra_objects: one.extra.len() + one.garbage.len() + one.unjudged.len(),
+                different_objects: one.different.len(),
             }
         });
         context.output.document(&object! {

@@ -9,7 +9,7 @@ use crate::base::monitor::{Event, Monitor as _};
 use crate::base::role::Role;
 use crate::cli::commands::replica::heal::{Healed, heal};
 use crate::cli::commands::replica::{SyncArgs, status};
-use crate::cli::context::Context;
+use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
@@ -25,7 +25,7 @@ use crate::text::{escape, format};
 
 /// The result of syncing one replica.
 #[derive(Serialize)]
-struct Synced {
+pub(super) struct Synced {
     name: String,
     /// True if the replica now has every object.
     is_complete: bool,
@@ -41,7 +41,22 @@ struct Synced {
 }
 
 pub fn run(args: &SyncArgs, context: &Context, figures: &mut Figures) -> CommandResult {
-    let choice = context.repository(None)?;
+    run_with(args, &context.repository(None)?, context, figures, |replicas, healed| {
+        let (repaired, unrepaired) = (&healed.repaired, &healed.unrepaired);
+        context
+            .output
+            .document(&object! { schema: "lifeboat.replica-sync/1", replicas, repaired, unrepaired })
+    })
+}
+
+/// Syncs the replicas of `choice`. With `--json`, `document` prints the result.
+pub(super) fn run_with(
+    args: &SyncArgs,
+    choice: &RepositoryChoice,
+    context: &Context,
+    figures: &mut Figures,
+    document: impl FnOnce(&[Synced], &Healed) -> CommandResult,
+) -> CommandResult {
     let names: Vec<&str> = choice.replicas.iter().map(|spec| spec.name.as_str()).collect();
     if names.is_empty() {
         return Err(replicas::no_replicas());
@@ -50,7 +65,7 @@ pub fn run(args: &SyncArgs, context: &Context, figures: &mut Figures) -> Command
         return Err(Failure::usage(format!("there is no replica `{unknown}`"))
             .hint(format!("there are: {}", names.join(", "))));
     }
-    let client = replicas::open_all(context, &choice, &|name| args.names.iter().any(|one| one == name))?;
+    let client = replicas::open_all(context, choice, &|name| args.names.iter().any(|one| one == name))?;
     replicas::meet(&client, &args.names);
     // Replay key slot removals first, so that the sync cannot copy removed slots back.
     for slot in removal::repeat(&client)? {
@@ -85,12 +100,7 @@ pub fn run(args: &SyncArgs, context: &Context, figures: &mut Figures) -> Command
         figures.replicas = Some(synced.iter().map(replica).collect());
     }
     if context.output.json {
-        context.output.document(&object! {
-            schema: "lifeboat.replica-sync/1",
-            replicas: &synced,
-            repaired: &healed.repaired,
-            unrepaired: &healed.unrepaired,
-        })?;
+        document(&synced, &healed)?;
     } else {
         // Unreachable replicas are reported in a warning instead.
         let away = replicas::unreachable(&client);

@@ -15,6 +15,7 @@ use crate::base::role::Role;
 use crate::cli::commands::store::PolicyArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::repo::early::BARRIER_KEY;
 use crate::repo::layout::host_for_key;
 use crate::store::s3::options::S3Options;
 use crate::store::vault::LockPolicy;
@@ -82,6 +83,7 @@ fn policy(role: Role, host: &str, place: &Place<'_>, lock: Option<LockPolicy>) -
                 "evidence/*",
                 "probe/*",
                 "aside/*",
+                BARRIER_KEY,
             ];
             statements.push(maker.create("Add", &created));
             let deleted =

@@ -86,11 +86,13 @@ fn document(probed: &Probed) -> impl Serialize {
             fault: finding.fault,
         }
     });
+    let protocol = if probed.is_exclusive() { "conditional-writes" } else { "single-writer" };
     object! {
         schema: "lifeboat.store-probe/1",
         location: &probed.location,
         sound: probed.is_sound(),
         exclusive_create: probed.is_exclusive(),
+        protocol: probed.is_sound().then_some(protocol),
         properties: properties.collect::<Vec<_>>(),
         checksums: known(|features| features.checksums),
         versioning: known(|features| features.versioning),

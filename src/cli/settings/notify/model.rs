@@ -59,6 +59,17 @@ keys! {
         ack_url: Option<String>,
         /// Rules for notifications about everything: jobs, repositories, runbooks.
         rule: Vec<RuleSettings>,
+        /// Tasks that `lifeboat watch` expects to be done regularly.
+        expect: Vec<ExpectSettings> [former],
+    }
+
+    pub struct ExpectSettings {
+        /// The kind of task, as in events.
+        kind: String [required],
+        /// The job or repository.
+        name: String [required],
+        /// How much time may lie between two runs.
+        every: Duration [required],
     }
 
     pub struct RuleSettings {

@@ -26,7 +26,7 @@ use crate::repo::slots::name::SlotName;
 use crate::repo::snapshot;
 use crate::repo::spare;
 use crate::repo::visible::Visibility;
-use crate::repo::{epoch, layout};
+use crate::repo::{early, epoch, layout};
 use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
 use crate::text::format;
@@ -62,7 +62,7 @@ pub fn check_objects(context: &Context<'_>, findings: &mut Findings) -> Result<L
             listing.segments.push((name, meta.size));
         } else if let Some(name) = key.strip_prefix("keys/").and_then(|name| name.strip_suffix(".age")) {
             check_slot(meta, name, findings);
-        } else if let Some((_, id)) = parse_session_key(key) {
+        } else if let Some(id) = parse_session_key(key).map(|(_, id)| id).or(early::session_id(key)) {
             check_session(context, meta, id, findings)?;
         } else if !is_known(key) {
             unknown += 1;
@@ -110,6 +110,7 @@ fn is_known(key: &str) -> bool {
     key == "config"
         || snapshot::parse_key(key).is_some()
         || is_companion(key)
+        || early::is_known(key)
         || spare::original_of(key).is_some()
         || [epoch::PREFIX, layout::DECISIONS_PREFIX, layout::ASIDE_PREFIX, "evidence/", "runbooks/"]
             .iter()

@@ -30,6 +30,7 @@ use crate::maintain::collect::repack::RepackLimits;
 use crate::maintain::collect::report::{CollectReport, Ending};
 use crate::maintain::collect::segments::Needless;
 use crate::pack::reader::pack_name;
+use crate::repo::early;
 use crate::repo::epoch::{Epoch, ListName, Step};
 use crate::repo::epoch_store::{self, EpochError, Newest};
 use crate::repo::open::Repository;
@@ -187,6 +188,7 @@ impl Run<'_> {
     /// Writes a record; returns false if another collector was faster.
     fn write(&mut self, epoch: &Epoch) -> Result<bool, CollectError> {
         let repository = self.context.repository;
+        early::shut_out_writers(repository)?;
         let known = epoch_store::seen(&repository.history_dir());
         self.newest = epoch_store::advance(repository.client(), repository.keyring(), epoch)?;
         if let Some(newest) = &self.newest {

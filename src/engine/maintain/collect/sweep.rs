@@ -19,7 +19,7 @@ use crate::repo::epoch::{self, Epoch};
 use crate::repo::forget::{self, Decision, DecisionKind};
 use crate::repo::session::{SESSION_CONTEXT, SESSIONS_PREFIX, SessionRecord, parse_session_key};
 use crate::repo::spare;
-use crate::repo::{epoch_store, layout, record};
+use crate::repo::{early, epoch_store, layout, record};
 use crate::store::key::Key;
 use crate::store::{DELETE_BATCH_MAX, ObjectMeta};
 use crate::sys::parallel;
@@ -29,7 +29,7 @@ fn sessions(context: &Context<'_>, listed: Vec<ObjectMeta>) -> Vec<(Key, Session
     let (client, keyring) = (context.repository.client(), context.repository.keyring());
     let mut sessions = Vec::new();
     for meta in listed {
-        if parse_session_key(meta.key.as_str()).is_none() {
+        if parse_session_key(meta.key.as_str()).is_none() && early::session_id(meta.key.as_str()).is_none() {
             continue;
         }
         // An unreadable session is not waited for, because sessions are not needed for safety.

@@ -29,6 +29,8 @@ const FOLDERS: &[&str] = &[
     "runbooks",
     "probe",
     "aside",
+    "gc",
+    "claims",
 ];
 
 /// True if an object of this name belongs to a repository.

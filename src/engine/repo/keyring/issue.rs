@@ -68,6 +68,23 @@ impl Keyring {
         certify(&mut contents, root, host, group);
         Ok(contents)
     }
+
+    /// True if the slot is older than key rotation, and so has no recipient of its own.
+    pub fn is_early(&self) -> bool {
+        self.contents.identity.is_none()
+    }
+
+    /// The slot's contents, with a recipient if it lacks one and can certify it: a restorer's slot can.
+    pub fn completed_contents(&self) -> Contents {
+        let mut contents = self.contents.clone();
+        if let Some(root) = self.root.as_ref().filter(|_| self.is_early()) {
+            let identity = contents.own_identity();
+            let recipient = Some(identity.to_recipient());
+            contents.certificate = Certificate { recipient, ..self.statement.clone() }.sign(root);
+            contents.identity = Some(IdentityField(identity));
+        }
+        contents
+    }
 }
 
 impl GenerationKeys {
@@ -107,7 +124,7 @@ pub(crate) fn restorer_contents(
         // Placeholder: `certify` below replaces the seed and the certificate.
         signing_seed: HexSecret(root.seed().clone()),
         certificate: nobody,
-        identity: IdentityField(Identity::generate()),
+        identity: None,
         dedup_secret: HexSecret(dedup),
         keys,
         root_seed: Some(HexSecret(root.seed().clone())),
@@ -126,10 +143,10 @@ fn certify(contents: &mut Contents, root: &SigningKey, host: &str, group: Option
         role: contents.role,
         label: contents.label.clone(),
         group: group.map(str::to_owned),
-        recipient: identity.to_recipient(),
+        recipient: Some(identity.to_recipient()),
         created: contents.created,
     };
-    contents.identity = IdentityField(identity);
+    contents.identity = Some(IdentityField(identity));
     contents.certificate = statement.sign(root);
     contents.signing_seed = HexSecret(signing.seed().clone());
 }

@@ -40,7 +40,7 @@ pub(in crate::repo) fn renewal_key(slot: &str, newest: &Generation) -> Result<Ke
     key_of(slot, &format!(".{digits}"))
 }
 
-pub(super) fn store_certificate(
+pub(in crate::repo) fn store_certificate(
     client: &Client,
     slot: &str,
     certificate: &SignedCertificate,
@@ -52,14 +52,26 @@ pub(super) fn store_certificate(
 
 /// Reads the certificate of `slot`. Checks its role and label against the name, to detect a swap.
 pub fn certificate_of(client: &Client, public: &PublicHalves, slot: &str) -> Result<Certificate, SlotError> {
-    let unknown = |what: String| SlotError::Certificate { slot: slot.into(), what };
+    stored_certificate(client, public, slot)?.ok_or_else(|| missing(slot))
+}
+
+pub(in crate::repo) fn missing(slot: &str) -> SlotError {
+    SlotError::Certificate { slot: slot.into(), what: "it is missing".into() }
+}
+
+/// Like [`certificate_of`], but `None` if the store has no certificate for `slot`.
+pub(in crate::repo) fn stored_certificate(
+    client: &Client,
+    public: &PublicHalves,
+    slot: &str,
+) -> Result<Option<Certificate>, SlotError> {
     let decode = |body: &Bytes| decode(slot, body, &public.signer, public.id);
-    let read = spare::get_verified(client, &key_of(slot, SUFFIX)?, limits::SLOT_MAX_BYTES, decode);
-    read.map_err(|error| match error {
-        Unread::Damaged(what) => unknown(what),
-        Unread::Store(StoreError::NotFound { .. }) => unknown("it is missing".into()),
-        Unread::Store(source) => SlotError::store(slot, source),
-    })
+    match spare::get_verified(client, &key_of(slot, SUFFIX)?, limits::SLOT_MAX_BYTES, decode) {
+        Ok(certificate) => Ok(Some(certificate)),
+        Err(Unread::Store(StoreError::NotFound { .. })) => Ok(None),
+        Err(Unread::Damaged(what)) => Err(SlotError::Certificate { slot: slot.into(), what }),
+        Err(Unread::Store(source)) => Err(SlotError::store(slot, source)),
+    }
 }
 
 pub(super) fn decode(

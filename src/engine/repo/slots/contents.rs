@@ -35,8 +35,10 @@ pub struct Contents {
     pub signing_seed: HexSecret,
     /// The root key's certificate for the signing key.
     pub certificate: SignedCertificate,
-    /// The private half of the certificate's recipient, which opens later generations of `keys`.
-    pub identity: IdentityField,
+    /// The private half of the certificate's recipient, which opens later generations of `keys`. Early slots
+    /// have none: see `early`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub identity: Option<IdentityField>,
     /// The dedup secret (64 hexadecimal digits).
     pub dedup_secret: HexSecret,
     /// The private halves, one entry per generation.
@@ -79,6 +81,14 @@ pub enum Unreadable {
 }
 
 impl Contents {
+    /// The identity that opens later generations of `keys`.
+    pub fn own_identity(&self) -> Identity {
+        match &self.identity {
+            Some(field) => field.0.clone(),
+            None => Identity::derive("lifeboat v1 slot identity", &self.signing_seed.0),
+        }
+    }
+
     pub fn encode(&self) -> Zeroizing<Vec<u8>> {
         encode(self, self.keys.len())
     }

@@ -55,6 +55,13 @@ pub enum SlotError {
          --not-stolen`"
     )]
     Certificate { slot: String, what: String },
+    #[error(
+        "the keys were not rotated, because these key slots are too old to receive new keys: {}; for each, \
+         add a new slot with `lifeboat key add`, and close the old one with `lifeboat key remove SLOT \
+         --not-stolen`",
+        slots.join(", ")
+    )]
+    Early { slots: Vec<String> },
     #[error("the keys were rotated by somebody else at the same time; nothing is left to do")]
     Rotated,
     #[error("the key slots cannot be listed")]
@@ -102,7 +109,7 @@ impl SlotError {
             | SlotError::List { source }
             | SlotError::OldRemains { source, .. } => source.kind(),
             SlotError::NoSuchSlot { .. } | SlotError::Ambiguous { .. } => ErrorKind::Usage,
-            SlotError::LastRestorer { .. } => ErrorKind::Failed,
+            SlotError::LastRestorer { .. } | SlotError::Early { .. } => ErrorKind::Failed,
         }
     }
 }

@@ -240,7 +240,8 @@ impl Search<'_> {
     /// Adds keys from rotations since the slot was created. Without them, the slot can only read older data.
     fn renew(&self, contents: &mut Contents, name: &str) -> Result<(), SlotError> {
         let key = renewal_key(name, self.config.current())?;
-        let open = |sealed: &Bytes| sealed::open(std::slice::from_ref(&contents.identity.0), sealed);
+        let identities = [contents.own_identity()];
+        let open = |sealed: &Bytes| sealed::open(&identities, sealed);
         let plain = match spare::get_verified(self.client, &key, limits::SLOT_MAX_BYTES, open) {
             Ok(plain) => Zeroizing::new(plain),
             Err(Unread::Store(StoreError::NotFound { .. })) => return Ok(()),

@@ -41,6 +41,7 @@ pub struct Member {
     store: RwLock<Result<Arc<dyn Store>, String>>,
     cold: Mutex<HashSet<Key>>,
     health: Mutex<Health>,
+    requests: AtomicU64,
     outstanding_bytes: AtomicU64,
     epoch: Instant,
     timing: Timing,
@@ -77,6 +78,7 @@ impl Member {
             store: RwLock::new(store),
             cold: Mutex::default(),
             health: Mutex::new(health),
+            requests: AtomicU64::new(0),
             outstanding_bytes: AtomicU64::new(0),
             epoch: Instant::now(),
             timing,
@@ -138,10 +140,12 @@ impl Member {
         self.store().is_some() && self.health().breaker.admit(self.epoch.elapsed())
     }
 
-    pub fn candidate(&self) -> Candidate {
+    pub fn candidate(&self) -> Candidate<'_> {
         let state = self.state();
         let outstanding_bytes = self.outstanding_bytes.load(Ordering::Relaxed);
-        Candidate { weight: self.spec.weight, state, speed: self.health().speed, outstanding_bytes }
+        let (name, weight) = (self.spec.name.as_str(), self.spec.weight);
+        let requests = self.requests.load(Ordering::Relaxed);
+        Candidate { name, weight, state, speed: self.health().speed, requests, outstanding_bytes }
     }
 
     /// How long a read of `bytes` may take if no other replica is left to ask.
@@ -290,7 +294,7 @@ pub fn is_answer(error: &StoreError) -> bool {
     )
 }
 
-/// Adds a request's bytes to those that its replica still has to transfer, until dropped.
+/// Adds a request and its bytes to what its replica still has to do, until dropped.
 struct UnderWay<'a> {
     member: &'a Member,
     bytes: u64,
@@ -298,6 +302,7 @@ struct UnderWay<'a> {
 
 impl<'a> UnderWay<'a> {
     fn new(member: &'a Member, bytes: u64) -> Self {
+        member.requests.fetch_add(1, Ordering::Relaxed);
         member.outstanding_bytes.fetch_add(bytes, Ordering::Relaxed);
         Self { member, bytes }
     }
@@ -305,6 +310,7 @@ impl<'a> UnderWay<'a> {
 
 impl Drop for UnderWay<'_> {
     fn drop(&mut self) {
+        self.member.requests.fetch_sub(1, Ordering::Relaxed);
         self.member.outstanding_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }

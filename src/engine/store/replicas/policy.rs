@@ -1,7 +1,8 @@
-//! Orders replicas for a read by expected completion time, based on their measured speed.
+//! Orders replicas for a read, as the read policy says. Weights and health count under every policy.
 
 use crate::store::random::mix;
 use crate::store::replicas::breaker::State;
+use crate::store::replicas::spec::ReadPolicy;
 use crate::store::replicas::speed::Speed;
 
 /// One read in this many starts with a replica other than the fastest, to keep the measurements up to date.
@@ -9,33 +10,83 @@ const EXPLORE_EVERY: u64 = 32;
 
 /// The state of one replica when a read begins.
 #[derive(Clone, Copy, Debug)]
-pub struct Candidate {
+pub struct Candidate<'a> {
+    pub name: &'a str,
     pub weight: u32,
     pub state: State,
     pub speed: Speed,
+    /// Requests that the replica has not answered yet.
+    pub requests: u64,
     /// Bytes requested from the replica but not yet delivered.
     pub outstanding_bytes: u64,
 }
 
-/// The order in which to ask for `bytes`; `turn` counts reads. Open breakers and weight 0 come last.
-pub fn order(candidates: &[Candidate], bytes: u64, turn: u64) -> Vec<usize> {
-    let expected = |one: &Candidate| {
-        one.speed.expected_seconds(bytes, one.outstanding_bytes) / f64::from(one.weight.max(1))
+/// The order in which to ask for `bytes` of the object `key`; `turn` counts reads. Open breakers and weight 0
+/// come last.
+pub fn order(
+    policy: ReadPolicy,
+    candidates: &[Candidate<'_>],
+    key: &str,
+    bytes: u64,
+    turn: u64,
+) -> Vec<usize> {
+    let cost = |one: &Candidate<'_>| {
+        let cost = match policy {
+            ReadPolicy::Fastest => one.speed.expected_seconds(bytes, one.outstanding_bytes),
+            ReadPolicy::RoundRobin => 0.0,
+            ReadPolicy::LeastConnections => one.requests as f64,
+            ReadPolicy::Hash => distance(one.name, key),
+        };
+        (rank(one), cost / f64::from(one.weight.max(1)))
     };
+    let costs: Vec<(u8, f64)> = candidates.iter().map(cost).collect();
     let mut order: Vec<usize> = (0..candidates.len()).collect();
     order.sort_by(|left, right| {
-        let (left, right) = (&candidates[*left], &candidates[*right]);
-        rank(left).cmp(&rank(right)).then(expected(left).total_cmp(&expected(right)))
+        let (left, right) = (costs[*left], costs[*right]);
+        left.0.cmp(&right.0).then(left.1.total_cmp(&right.1))
     });
-    let usable = candidates.iter().filter(|one| rank(one) == 0).count();
-    if usable > 1 && turn % EXPLORE_EVERY == EXPLORE_EVERY - 1 {
-        let other = 1 + (mix(turn) % (usable as u64 - 1)) as usize;
-        order[..=other].rotate_right(1);
+    let usable = costs.iter().filter(|(rank, _)| *rank == 0).count();
+    match policy {
+        ReadPolicy::Fastest if usable > 1 && turn % EXPLORE_EVERY == EXPLORE_EVERY - 1 => {
+            let other = 1 + (mix(turn) % (usable as u64 - 1)) as usize;
+            order[..=other].rotate_right(1);
+        }
+        ReadPolicy::RoundRobin | ReadPolicy::LeastConnections => {
+            let equal = order[..usable].iter().take_while(|at| costs[**at] == costs[order[0]]).count();
+            take_turns(&mut order[..equal], candidates, turn);
+        }
+        ReadPolicy::Fastest | ReadPolicy::Hash => {}
     }
     order
 }
 
-fn rank(candidate: &Candidate) -> u8 {
+/// Rendezvous hashing: the result is exponentially distributed, so after a division by the weights each
+/// replica has the smallest for its share of the objects. If one fails, only its own objects move.
+fn distance(name: &str, key: &str) -> f64 {
+    let mut hasher = blake3::Hasher::new();
+    hasher.update(&(name.len() as u64).to_le_bytes()).update(name.as_bytes()).update(key.as_bytes());
+    let mut bytes = [0; 8];
+    hasher.finalize_xof().fill(&mut bytes);
+    let uniform = ((u64::from_le_bytes(bytes) >> 11) as f64 + 0.5) / (1u64 << 53) as f64;
+    -uniform.ln()
+}
+
+/// Puts first the replica whose turn it is. In a cycle, each comes first as often as its weight says.
+fn take_turns(order: &mut [usize], candidates: &[Candidate<'_>], turn: u64) {
+    let weights = || order.iter().map(|at| u64::from(candidates[*at].weight));
+    let Some(mut place) = turn.checked_rem(weights().sum()) else { return };
+    // A cycle consists of rounds, and a replica takes part in as many of them as its weight says.
+    for round in 0.. {
+        let members = || weights().enumerate().filter(|(_, weight)| *weight > round);
+        let first = members().nth(place as usize);
+        if let Some((first, _)) = first {
+            return order.rotate_left(first);
+        }
+        place -= members().count() as u64;
+    }
+}
+
+fn rank(candidate: &Candidate<'_>) -> u8 {
     match candidate.state {
         State::Closed if candidate.weight > 0 => 0,
         // A half-open replica is worth trying, but only after all healthy ones.
@@ -51,8 +102,42 @@ mod tests {
 
     use super::*;
 
-    fn candidate(weight: u32) -> Candidate {
-        Candidate { weight, state: State::Closed, speed: Speed::default(), outstanding_bytes: 0 }
+    fn candidate(weight: u32) -> Candidate<'static> {
+        let speed = Speed::default();
+        Candidate { name: "", weight, state: State::Closed, speed, requests: 0, outstanding_bytes: 0 }
+    }
+
+    fn firsts(policy: ReadPolicy, candidates: &[Candidate<'_>], reads: u64) -> Vec<usize> {
+        (0..reads).map(|turn| order(policy, candidates, &format!("packs/{turn}"), 1, turn)[0]).collect()
+    }
+
+    #[test]
+    fn round_robin_takes_turns_by_weight() {
+        let candidates = [3, 0, 1, 2].map(candidate);
+        assert_eq!(firsts(ReadPolicy::RoundRobin, &candidates, 12), [0, 2, 3, 0, 3, 0].repeat(2));
+    }
+
+    #[test]
+    fn least_connections_prefers_the_idle_and_takes_turns_among_equals() {
+        let mut candidates = [1, 1, 4].map(candidate);
+        for (requests, expected) in [([1, 0, 1], [1, 1]), ([1, 1, 3], [2, 2]), ([0, 0, 1], [0, 1])] {
+            candidates.iter_mut().zip(requests).for_each(|(one, requests)| one.requests = requests);
+            assert_eq!(firsts(ReadPolicy::LeastConnections, &candidates, 2), expected, "{requests:?}");
+        }
+    }
+
+    #[test]
+    fn hash_shares_objects_by_weight_and_moves_only_those_of_a_replica_that_fails() {
+        let named = |(name, weight)| Candidate { name, ..candidate(weight) };
+        let mut candidates = [("a", 1), ("b", 2), ("c", 1)].map(named);
+        let before = firsts(ReadPolicy::Hash, &candidates, 4000);
+        for (at, share) in [1000, 2000, 1000].into_iter().enumerate() {
+            let count = before.iter().filter(|first| **first == at).count();
+            assert!(count.abs_diff(share) < 120, "replica {at} has {count}");
+        }
+        candidates[2].state = State::Open;
+        let after = firsts(ReadPolicy::Hash, &candidates, 4000);
+        assert!(before.iter().zip(after).all(|(before, after)| after != 2 && [after, 2].contains(before)));
     }
 
     #[test]
@@ -62,7 +147,7 @@ mod tests {
             one.speed.measured(100, Duration::from_millis(latency));
         }
         let mut firsts = [0; 3];
-        (0..3200).for_each(|turn| firsts[order(&candidates, 1000, turn)[0]] += 1);
+        (0..3200).for_each(|turn| firsts[order(ReadPolicy::Fastest, &candidates, "", 1000, turn)[0]] += 1);
         assert_eq!(firsts[1], 3100);
         assert!(firsts[0] > 20 && firsts[2] > 20, "{firsts:?}");
     }
@@ -71,8 +156,10 @@ mod tests {
     fn open_breakers_and_weight_zero_come_last() {
         let mut candidates = [candidate(5), candidate(0), candidate(1), candidate(1)];
         candidates[0].state = State::Open;
-        for turn in 0..100 {
-            assert_eq!(order(&candidates, 1, turn)[2..], [1, 0]);
+        for policy in ReadPolicy::WORDS.iter().map(|word| ReadPolicy::parse(word).unwrap()) {
+            for turn in 0..100 {
+                assert_eq!(order(policy, &candidates, &turn.to_string(), 1, turn)[2..], [1, 0]);
+            }
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Reads from the replica that should be fastest, and from the next if it fails, lacks the object or is late.
+//! Reads from the replica that the policy prefers, and from the next if it fails, lacks the object or is
+//! late.
 //!
 //! A replica whose breaker is half-open gets a separate trial request; no read depends on it.
 
@@ -190,7 +191,7 @@ impl Set {
     fn order(&self, key: &Key, bytes: u64) -> Vec<usize> {
         let candidates: Vec<_> = self.members.iter().map(|member| member.candidate()).collect();
         let turn = self.reads.fetch_add(1, Ordering::Relaxed);
-        let mut order = policy::order(&candidates, bytes, turn);
+        let mut order = policy::order(self.options.read_policy, &candidates, key.as_str(), bytes, turn);
         order.retain(|at| !self.members[*at].queue.hides(key));
         // A replica that lacks the object is asked last, and one that has it in cold storage just before.
         order.sort_by_key(|at| {

@@ -73,10 +73,38 @@ impl Default for Timing {
     }
 }
 
+/// How reads are spread over the replicas that are healthy.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ReadPolicy {
+    /// The one that is expected to finish first, by its measured speed and its load.
+    #[default]
+    Fastest,
+    /// Each in turn.
+    RoundRobin,
+    /// The one with the fewest requests under way.
+    LeastConnections,
+    /// Always the same one for an object, which suits caches in front of the stores.
+    Hash,
+}
+
+impl ReadPolicy {
+    pub const WORDS: &[&str] = &["fastest", "round-robin", "least-connections", "hash"];
+    const ALL: [Self; 4] = [Self::Fastest, Self::RoundRobin, Self::LeastConnections, Self::Hash];
+
+    pub fn as_str(self) -> &'static str {
+        Self::WORDS[self as usize]
+    }
+
+    pub fn parse(word: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|policy| policy.as_str() == word)
+    }
+}
+
 #[derive(Clone, Copy, Debug, Default)]
 pub struct SetOptions {
     /// How many required replicas must hold a write; a majority by default.
     pub write_quorum: Option<usize>,
+    pub read_policy: ReadPolicy,
     pub timing: Timing,
 }
 

@@ -11,12 +11,14 @@ use aws_config::{BehaviorVersion, SdkConfig};
 use aws_credential_types::Credentials;
 use aws_credential_types::provider::ProvideCredentials as _;
 use aws_sdk_s3::Client;
+use aws_sdk_s3::config::interceptors::BeforeTransmitInterceptorContextMut;
 use aws_sdk_s3::config::retry::RetryConfig;
 use aws_sdk_s3::config::timeout::TimeoutConfig;
 use aws_sdk_s3::config::{
-    Region, RequestChecksumCalculation, ResponseChecksumValidation, SharedHttpClient,
-    StalledStreamProtectionConfig,
+    ConfigBag, Intercept, Region, RequestChecksumCalculation, ResponseChecksumValidation, RuntimeComponents,
+    SharedHttpClient, StalledStreamProtectionConfig,
 };
+use aws_sdk_s3::error::BoxError;
 use aws_smithy_http_client::proxy::ProxyConfig;
 use aws_smithy_http_client::tls::rustls_provider::CryptoMode;
 use aws_smithy_http_client::tls::{Provider, TlsContext, TrustStore};
@@ -44,20 +46,45 @@ pub async fn connect(
     credentials: Option<Credentials>,
 ) -> Result<Client, StoreError> {
     let shared = environment(options, location, credentials).await?;
+    let connect_timeout = options.connect_timeout.unwrap_or(options.timeout);
     let mut config = aws_sdk_s3::config::Builder::from(&shared)
         .force_path_style(options.path_style)
         // One call is one attempt; `watch` detects stalled transfers by this store's own limits.
         .retry_config(RetryConfig::disabled())
         .stalled_stream_protection(StalledStreamProtectionConfig::disabled())
         .interceptor(Bounds)
-        .timeout_config(TimeoutConfig::builder().connect_timeout(options.timeout).build())
+        .timeout_config(TimeoutConfig::builder().connect_timeout(connect_timeout).build())
         // Uploads carry their own checksum; responses are checked if the server sends one.
         .request_checksum_calculation(RequestChecksumCalculation::WhenRequired)
         .response_checksum_validation(ResponseChecksumValidation::WhenSupported);
     if let Some(endpoint) = &options.endpoint {
         config = config.endpoint_url(endpoint);
     }
+    if options.request_payer {
+        config = config.interceptor(RequesterPays);
+    }
     Ok(Client::from_conf(config.build()))
+}
+
+/// Agrees to pay in every request. S3 refuses any other request to such a bucket, and not every operation of
+/// the SDK has a field for it.
+#[derive(Debug)]
+struct RequesterPays;
+
+impl Intercept for RequesterPays {
+    fn name(&self) -> &'static str {
+        "RequesterPays"
+    }
+
+    fn modify_before_signing(
+        &self,
+        context: &mut BeforeTransmitInterceptorContextMut<'_>,
+        _: &RuntimeComponents,
+        _: &mut ConfigBag,
+    ) -> Result<(), BoxError> {
+        context.request_mut().headers_mut().insert("x-amz-request-payer", "requester");
+        Ok(())
+    }
 }
 
 /// The bucket's access key and region in credentials-file format; `None` without a long-term key.
@@ -139,9 +166,13 @@ fn http_client(options: &S3Options, location: &str) -> Result<SharedHttpClient, 
     let tls = TlsContext::builder().with_trust_store(trusted).build();
     let tls = tls.map_err(|error| unsupported(format!("TLS cannot be set up: {error}")))?;
     let is_local = options.endpoint.as_deref().is_some_and(is_loopback);
-    // The SDK reads the proxy settings from the environment itself, as it does credentials.
-    let proxy =
-        if options.uses_proxy && !is_local { ProxyConfig::from_env() } else { ProxyConfig::disabled() };
+    let proxy = match &options.proxy {
+        Some(url) => ProxyConfig::all(url.as_str())
+            .map_err(|error| unsupported(format!("the proxy {url} cannot be used: {error}")))?,
+        // The SDK reads the proxy settings from the environment itself, as it does credentials.
+        None if options.uses_proxy && !is_local => ProxyConfig::from_env(),
+        None => ProxyConfig::disabled(),
+    };
     Ok(Builder::new().pool_idle_timeout(IDLE_MAX).build_with_connector_fn(move |settings, components| {
         let mut connector = Connector::builder().proxy_config(proxy.clone()).pool_idle_timeout(IDLE_MAX);
         connector.set_connector_settings(settings.cloned());

@@ -153,7 +153,7 @@ impl S3Store {
     where
         E: ProvideErrorMetadata + std::error::Error + 'static,
     {
-        match until_response(request, self.options.timeout).await {
+        match until_response(request, self.options.response_timeout()).await {
             Ok(Ok(answer)) => {
                 self.bucket_is_there.store(true, Ordering::Relaxed);
                 Ok(answer)
@@ -194,7 +194,7 @@ impl S3Store {
         announced: Option<u64>,
         max_bytes: u64,
     ) -> Result<Bytes, StoreError> {
-        let read = read_all(object.body, announced, max_bytes, self.options.timeout).await;
+        let read = read_all(object.body, announced, max_bytes, self.options.transfer_timeout()).await;
         read.map_err(|broken| errors::of_broken(self.asked(key.as_str(), "read"), broken, max_bytes))
     }
 

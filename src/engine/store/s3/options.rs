@@ -1,8 +1,7 @@
 //! Parses `s3://BUCKET/PREFIX?NAME=VALUE&…`: the location of a bucket and how to access it.
 //!
 //! The `[repository.NAME.s3]` table accepts the same options. Credentials do not belong in a URL, which ends
-//! up in shell histories, process lists and messages; they come from the standard AWS sources. Server-side
-//! encryption is configured on the bucket, and proxies in the environment.
+//! up in shell histories, process lists and messages; they come from the standard AWS sources.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -11,18 +10,23 @@ use std::time::Duration;
 use crate::base::duration;
 use crate::base::hex::percent_decode;
 use crate::base::limits::META_PACK_DIGIT;
+use crate::store::archive::ArchiveClass;
 use crate::store::key::Key;
 use crate::store::vault::{LockMode, LockPolicy};
 
 /// Every option with its purpose.
-pub const OPTIONS: [(&str, &str); 10] = [
+pub const OPTIONS: [(&str, &str); 14] = [
     ("endpoint", "the server's URL, if it is not AWS"),
     ("region", "the bucket's region"),
     ("path-style", "true or false: the bucket is in the path, not in the host name"),
     ("profile", "the profile of ~/.aws/config that credentials come from"),
     ("ca-bundle", "a file of certificates (PEM) to trust (default: AWS_CA_BUNDLE)"),
+    ("proxy", "the URL of an HTTP proxy (default: HTTPS_PROXY and its relatives)"),
+    ("sse", "AES256, aws:kms or aws:kms:dsse: how the server encrypts what it stores"),
+    ("sse-kms-key", "the KMS key for that"),
+    ("request-payer", "true or false: the requester pays"),
     ("storage-class", "the storage class of packs of file contents; GLACIER and DEEP_ARCHIVE too"),
-    ("checksum", "on, or off for servers that refuse the checksums that go with uploads"),
+    ("checksum", "crc32 (or on), crc32c, crc64nvme, or off for servers that refuse checksums"),
     ("timeout", "how long the server may be silent (default: 30s)"),
     ("lock", "governance or compliance: lock what a restore needs (Object Lock)"),
     ("lock-for", "how long a lock lasts after writing and after each renewal (default: 30d)"),
@@ -33,6 +37,8 @@ const PREFIX_MAX_BYTES: usize = 512;
 /// How long a server may be silent, by default.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 const TIMEOUT_MAX: Duration = Duration::from_secs(3600);
+/// The limit of the options that set one of the three time limits.
+const SINGLE_TIMEOUT_MAX: Duration = Duration::from_secs(86_400);
 /// How long objects are locked by default.
 const LOCK_DEFAULT: Duration = Duration::from_secs(30 * 86_400);
 
@@ -48,13 +54,44 @@ pub struct S3Options {
     pub path_style: bool,
     pub profile: Option<String>,
     pub ca_bundle: Option<PathBuf>,
+    /// The proxy for all requests, instead of that of the environment.
+    pub proxy: Option<String>,
+    /// The kind of server-side encryption that uploads ask for.
+    pub sse: Option<String>,
+    pub sse_kms_key: Option<String>,
+    pub request_payer: bool,
+    /// The storage class of packs of file contents.
     pub storage_class: Option<String>,
-    pub has_checksum: bool,
+    /// The storage class of all other objects.
+    pub other_class: Option<String>,
+    pub checksum: Option<Checksum>,
     /// How long the server may be silent: before a connection, a response, or the next piece of a body.
     pub timeout: Duration,
+    /// Limits that replace `timeout` for one of these three.
+    pub connect_timeout: Option<Duration>,
+    pub first_byte_timeout: Option<Duration>,
+    pub stall_timeout: Option<Duration>,
     pub lock: Option<LockPolicy>,
     /// Whether to use the proxy set in the environment. Not a URL option.
     pub uses_proxy: bool,
+}
+
+/// The checksum that goes with an upload, for the server to verify.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Checksum {
+    Crc32,
+    Crc32c,
+    Crc64Nvme,
+}
+
+/// Options that mean something only together with others.
+#[derive(Default)]
+struct Related {
+    path_style: Option<bool>,
+    packs_class: Option<String>,
+    lock: Option<LockMode>,
+    lock_for: Option<Duration>,
+    lock_renew: Option<Duration>,
 }
 
 impl S3Options {
@@ -73,14 +110,22 @@ impl S3Options {
             path_style: false,
             profile: None,
             ca_bundle: None,
+            proxy: None,
+            sse: None,
+            sse_kms_key: None,
+            request_payer: false,
             storage_class: None,
-            has_checksum: true,
+            other_class: None,
+            checksum: Some(Checksum::Crc32),
             timeout: TIMEOUT_DEFAULT,
+            connect_timeout: None,
+            first_byte_timeout: None,
+            stall_timeout: None,
             lock: None,
             uses_proxy: false,
         };
         let mut seen: Vec<&str> = Vec::new();
-        let (mut path_style, mut lock, mut lock_for) = (None, None, None);
+        let mut related = Related::default();
         for pair in query.split('&').filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
             let value = decode(value).ok_or_else(|| format!("the value of `{name}` is not understood"))?;
@@ -91,31 +136,79 @@ impl S3Options {
                 return Err(format!("the option `{name}` is given twice"));
             }
             seen.push(name);
-            match name {
-                "endpoint" => options.endpoint = Some(checked_url(name, value)?),
-                "region" => options.region = Some(word(name, value)?),
-                "path-style" => path_style = Some(choice(name, &value, ["true", "false"])?),
-                "profile" => options.profile = Some(value),
-                "ca-bundle" => options.ca_bundle = Some(value.into()),
-                "storage-class" => options.storage_class = Some(word(name, value)?),
-                "checksum" => options.has_checksum = choice(name, &value, ["on", "off"])?,
-                "timeout" => options.timeout = time(name, &value, TIMEOUT_MAX)?,
-                "lock" => {
-                    lock = Some(LockMode::parse(&value).ok_or("`lock` is governance or compliance")?);
-                }
-                "lock-for" => lock_for = Some(time(name, &value, Duration::MAX)?),
-                _ => return Err(unknown(name)),
-            }
+            options.set(name, value, &mut related)?;
         }
-        options.path_style = path_style.unwrap_or(options.endpoint.is_some());
-        options.lock = match lock {
-            Some(mode) => Some(LockPolicy::new(mode, lock_for.unwrap_or(LOCK_DEFAULT))?),
-            None if lock_for.is_some() => {
-                return Err("`lock-for` requires lock=governance or lock=compliance".into());
-            }
-            None => None,
-        };
+        options.relate(related)?;
         Ok(options)
+    }
+
+    fn set(&mut self, name: &str, value: String, related: &mut Related) -> Result<(), String> {
+        let single_timeout = || fine_time(name, &value).map(Some);
+        match name {
+            "endpoint" => self.endpoint = Some(checked_url(name, value)?),
+            "region" => self.region = Some(word(name, value)?),
+            "path-style" => related.path_style = Some(choice(name, &value, ["true", "false"])?),
+            "profile" => self.profile = Some(value),
+            "ca-bundle" => self.ca_bundle = Some(value.into()),
+            "proxy" => self.proxy = Some(checked_url(name, value)?),
+            "sse" if ["AES256", "aws:kms", "aws:kms:dsse"].contains(&value.as_str()) => {
+                self.sse = Some(value)
+            }
+            "sse" => return Err("`sse` is AES256, aws:kms or aws:kms:dsse".into()),
+            "sse-kms-key" if value.bytes().all(|byte| byte.is_ascii_graphic()) => {
+                self.sse_kms_key = Some(value)
+            }
+            "sse-kms-key" => return Err("`sse-kms-key` is the id, alias or ARN of a key".into()),
+            "request-payer" => self.request_payer = choice(name, &value, ["true", "false"])?,
+            "storage-class" => self.storage_class = Some(word(name, value)?),
+            "checksum" => self.checksum = checksum(&value)?,
+            "timeout" => self.timeout = time(name, &value, TIMEOUT_MAX)?,
+            "lock" => {
+                related.lock = Some(LockMode::parse(&value).ok_or("`lock` is governance or compliance")?)
+            }
+            "lock-for" => related.lock_for = Some(time(name, &value, Duration::MAX)?),
+            // The rest are former options: see `cli::former`.
+            "storage-class-packs" => related.packs_class = Some(word(name, value)?),
+            "connect-timeout" => self.connect_timeout = single_timeout()?,
+            "first-byte-timeout" => self.first_byte_timeout = single_timeout()?,
+            "stall-timeout" => self.stall_timeout = single_timeout()?,
+            "lock-renew" => related.lock_renew = Some(time(name, &value, Duration::MAX)?),
+            "conditional" if ["auto", "server", "single-writer", "time-based"].contains(&value.as_str()) => {}
+            "conditional" => return Err("`conditional` is server, time-based or single-writer".into()),
+            "settle" => _ = single_timeout()?,
+            _ => return Err(unknown(name)),
+        }
+        Ok(())
+    }
+
+    fn relate(&mut self, related: Related) -> Result<(), String> {
+        self.path_style = related.path_style.unwrap_or(self.endpoint.is_some());
+        if self.sse_kms_key.is_some() && !self.sse.as_deref().is_some_and(|sse| sse.starts_with("aws:kms")) {
+            return Err("`sse-kms-key` requires sse=aws:kms or sse=aws:kms:dsse".into());
+        }
+        if let Some(class) = related.packs_class {
+            self.other_class = self.storage_class.replace(class);
+        }
+        if let Some(class) = self.other_class.as_deref().filter(|class| ArchiveClass::parse(class).is_some())
+        {
+            return Err(format!(
+                "beside `storage-class-packs`, `storage-class` cannot be {class}: every command reads such \
+                 objects"
+            ));
+        }
+        let Some(mode) = related.lock else {
+            return match related.lock_for.map(|_| "lock-for").or(related.lock_renew.map(|_| "lock-renew")) {
+                Some(name) => Err(format!("`{name}` requires lock=governance or lock=compliance")),
+                None => Ok(()),
+            };
+        };
+        let mut policy = LockPolicy::new(mode, related.lock_for.unwrap_or(LOCK_DEFAULT))?;
+        policy.renew_below = related.lock_renew.unwrap_or(policy.renew_below);
+        if policy.renew_below >= policy.duration {
+            return Err("`lock-renew` must be shorter than `lock-for`".into());
+        }
+        self.lock = Some(policy);
+        Ok(())
     }
 
     /// The URL without any option except the endpoint. Used in messages and to identify the repository.
@@ -132,11 +225,21 @@ impl S3Options {
         text
     }
 
-    /// The storage class for `key`, if not the default. Only data packs get one; the rest must stay readable.
+    /// The storage class for `key`, if not the default. Only data packs may get a cold one.
     pub fn class_of(&self, key: &Key) -> Option<&str> {
         let is_content =
             key.as_str().strip_prefix("packs/").is_some_and(|name| !name.starts_with(META_PACK_DIGIT));
-        self.storage_class.as_deref().filter(|_| is_content)
+        if is_content { &self.storage_class } else { &self.other_class }.as_deref()
+    }
+
+    /// How long the server may take to begin its response.
+    pub fn response_timeout(&self) -> Duration {
+        self.first_byte_timeout.unwrap_or(self.timeout)
+    }
+
+    /// How long a transfer may stand still.
+    pub fn transfer_timeout(&self) -> Duration {
+        self.stall_timeout.unwrap_or(self.timeout)
     }
 }
 
@@ -239,12 +342,31 @@ fn choice(name: &str, value: &str, words: [&str; 2]) -> Result<bool, String> {
     }
 }
 
+fn checksum(value: &str) -> Result<Option<Checksum>, String> {
+    match value {
+        "on" | "auto" | "crc32" => Ok(Some(Checksum::Crc32)),
+        "crc32c" => Ok(Some(Checksum::Crc32c)),
+        "crc64nvme" => Ok(Some(Checksum::Crc64Nvme)),
+        "off" => Ok(None),
+        _ => Err("`checksum` is on or off, or one of crc32, crc32c and crc64nvme".into()),
+    }
+}
+
 fn time(name: &str, value: &str, most: Duration) -> Result<Duration, String> {
     let time = duration::parse(value).map_err(|why| format!("`{name}`: {why}"))?;
     if time.is_zero() || time > most {
         return Err(format!("`{name}` must be more than 0 and at most {}", duration::spell(most)));
     }
     Ok(time)
+}
+
+/// A time limit of a former option, which may be in milliseconds.
+fn fine_time(name: &str, value: &str) -> Result<Duration, String> {
+    let exact = value.strip_suffix("ms").and_then(|count| count.parse().ok()).map(Duration::from_millis);
+    match exact.filter(|exact| !exact.is_zero() && *exact <= SINGLE_TIMEOUT_MAX) {
+        Some(exact) => Ok(exact),
+        None => time(name, value, SINGLE_TIMEOUT_MAX),
+    }
 }
 
 pub fn decode(text: &str) -> Option<String> {

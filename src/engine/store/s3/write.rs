@@ -14,7 +14,8 @@ use std::time::Duration;
 use aws_sdk_s3::Client;
 use aws_sdk_s3::operation::put_object::PutObjectOutput;
 use aws_sdk_s3::types::{
-    BucketLocationConstraint, CreateBucketConfiguration, Delete, ObjectIdentifier, StorageClass,
+    BucketLocationConstraint, CreateBucketConfiguration, Delete, ObjectIdentifier, ServerSideEncryption,
+    StorageClass,
 };
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -24,6 +25,7 @@ use crc_fast::CrcAlgorithm;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::s3::archive::is_doubtful;
+use crate::store::s3::options::Checksum;
 use crate::store::s3::vault::{date_of, mode_of};
 use crate::store::s3::watch::{upload, while_progressing};
 use crate::store::s3::{S3Store, errors};
@@ -87,25 +89,35 @@ impl S3Store {
     pub(super) async fn send(&self, key: &Key, put: Upload) -> Result<PutObjectOutput, StoreError> {
         let asked = self.asked(key.as_str(), "write");
         // S3 requires a checksum for locked objects.
-        let has_checksum = self.options.has_checksum || put.retention.is_some();
-        let checksum = put.checksum.or_else(|| has_checksum.then(|| crc32(&put.body)));
+        let kind = self.options.checksum.or(put.retention.map(|_| Checksum::Crc32));
+        let given = put.checksum.map(|sum| (Checksum::Crc32, sum));
+        let checksum = given.or_else(|| kind.map(|kind| (kind, checksum_of(kind, &put.body))));
         let request = request!(self, put_object, key)
             // At most 5 GiB, so it fits in an `i64`.
             .content_length(put.body.len() as i64)
             .set_storage_class(self.options.class_of(key).map(StorageClass::from))
-            .set_checksum_crc32(checksum.clone())
+            .set_server_side_encryption(self.options.sse.as_deref().map(ServerSideEncryption::from))
+            .set_ssekms_key_id(self.options.sse_kms_key.clone())
             .set_object_lock_mode(put.retention.map(|retention| mode_of(retention.mode)))
             .set_object_lock_retain_until_date(put.retention.map(|retention| date_of(retention.until)))
             .set_if_none_match(put.is_new.then(|| "*".to_owned()));
+        let (request, algorithm) = match checksum {
+            Some((Checksum::Crc32, sum)) => (request.checksum_crc32(sum), Some("CRC32")),
+            Some((Checksum::Crc32c, sum)) => (request.checksum_crc32_c(sum), Some("CRC32C")),
+            Some((Checksum::Crc64Nvme, sum)) => (request.checksum_crc64_nvme(sum), Some("CRC64NVME")),
+            None => (request, None),
+        };
         let (stream, progress) = upload(put.body, &self.counters);
         let request =
             request.body(stream).customize().disable_payload_signing().mutate_request(move |request| {
-                if checksum.is_some() {
+                if let Some(algorithm) = algorithm {
                     // In addition to the checksum, S3 requires this for locked uploads.
-                    request.headers_mut().insert("x-amz-sdk-checksum-algorithm", "CRC32");
+                    request.headers_mut().insert("x-amz-sdk-checksum-algorithm", algorithm);
                 }
             });
-        match while_progressing(request.send(), &progress, self.options.timeout).await {
+        // An upload stands still as well while the server prepares its response.
+        let limit = self.options.transfer_timeout().max(self.options.response_timeout());
+        match while_progressing(request.send(), &progress, limit).await {
             Ok(Ok(done)) => Ok(done),
             Ok(Err(error)) => Err(errors::of_sdk(asked, &error)),
             Err(broken) => Err(errors::of_broken(asked, broken, u64::MAX)),
@@ -154,11 +166,14 @@ impl S3Store {
     }
 }
 
-/// The CRC-32 of `body` in header format: big-endian, in base64.
-fn crc32(body: &[u8]) -> String {
-    // A CRC-32 always fits in a `u32`.
-    let sum = crc_fast::checksum(CrcAlgorithm::Crc32IsoHdlc, body) as u32;
-    STANDARD.encode(sum.to_be_bytes())
+/// The checksum of `body` in header format: big-endian, in base64.
+fn checksum_of(kind: Checksum, body: &[u8]) -> String {
+    let (algorithm, bytes) = match kind {
+        Checksum::Crc32 => (CrcAlgorithm::Crc32IsoHdlc, 4),
+        Checksum::Crc32c => (CrcAlgorithm::Crc32Iscsi, 4),
+        Checksum::Crc64Nvme => (CrcAlgorithm::Crc64Nvme, 8),
+    };
+    STANDARD.encode(&crc_fast::checksum(algorithm, body).to_be_bytes()[8 - bytes..])
 }
 
 #[cfg(test)]
@@ -166,6 +181,6 @@ mod tests {
     #[test]
     fn the_checksum_is_that_of_the_catalogue() {
         // The check value of CRC-32 over "123456789", in base64.
-        assert_eq!(super::crc32(b"123456789"), "y/Q5Jg==");
+        assert_eq!(super::checksum_of(super::Checksum::Crc32, b"123456789"), "y/Q5Jg==");
     }
 }

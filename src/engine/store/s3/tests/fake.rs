@@ -410,7 +410,10 @@ fn read_request(reader: &mut BufReader<TcpStream>) -> Option<Request> {
     let length: usize = headers.get("content-length").map_or(0, |length| length.parse().unwrap());
     let mut body = vec![0; length];
     reader.read_exact(&mut body).ok()?;
-    let (path, query) = target.split_once('?').unwrap_or((&target, ""));
+    // A proxy is sent the whole URL. This server then answers for the one that is meant.
+    let proxied = target.strip_prefix("http://").and_then(|rest| rest.find('/').map(|at| &rest[at..]));
+    let target = proxied.unwrap_or(&target);
+    let (path, query) = target.split_once('?').unwrap_or((target, ""));
     let pair = |pair: &str| {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
         (name.to_owned(), decode(value).unwrap())

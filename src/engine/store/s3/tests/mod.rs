@@ -1,5 +1,6 @@
 //! The S3 store against a server in this process: the contract, and every way a server can fail.
 
+mod balancing;
 mod cold;
 pub mod fake;
 mod headers;
@@ -406,7 +407,7 @@ fn a_url_says_all_and_mistakes_in_it_are_explained() {
     assert_eq!((options.bucket.as_str(), options.prefix.as_str()), ("my-bucket", "a/b/"));
     assert_eq!(options.profile.as_deref(), Some("a b"));
     assert_eq!(options.timeout, Duration::from_secs(120));
-    assert!(!options.has_checksum);
+    assert_eq!(options.checksum, None);
     let lock = options.lock.unwrap();
     let day = Duration::from_secs(86_400);
     assert_eq!((lock.mode, lock.duration, lock.renew_below), (LockMode::Compliance, day * 10, day * 5));
@@ -431,6 +432,14 @@ fn a_url_says_all_and_mistakes_in_it_are_explained() {
         ("bucket?timeout=0s", "more than 0"),
         ("bucket?timeout=2h", "at most 1h"),
         ("bucket?checksum=md5", "on or off"),
+        ("bucket?sse=rot13", "AES256"),
+        ("bucket?sse-kms-key=k", "requires sse=aws:kms"),
+        ("bucket?sse=aws:kms&sse-kms-key=a%0Ab", "alias or ARN"),
+        ("bucket?proxy=host:3128", "http://HOST"),
+        ("bucket?storage-class=GLACIER&storage-class-packs=GLACIER", "cannot be GLACIER"),
+        ("bucket?lock-renew=3d", "lock=governance"),
+        ("bucket?lock=governance&lock-renew=30d", "shorter than"),
+        ("bucket?conditional=perhaps", "single-writer"),
         ("bucket?lock=forever", "governance or compliance"),
         ("bucket?lock-for=3d", "lock=governance"),
         ("bucket?lock=governance&lock-for=40000d", "100 years"),
