@@ -8,15 +8,15 @@ use crate::plan_runs::on_a_terminal;
 use crate::program::finish;
 use crate::world::{World, assert_same, make_sample};
 
-fn fixtures() -> &'static Path {
+pub fn fixtures() -> &'static Path {
     Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/fixtures"))
 }
 
-fn has_tools() -> bool {
+pub fn has_tools() -> bool {
     crate::skip::are_there(&["python3", "age", "zstd"])
 }
 
-fn recover(repo: &Path, identity: &Path, target: &Path) {
+pub fn recover(repo: &Path, identity: &Path, target: &Path) {
     let mut command = Command::new("python3");
     command.arg("-B").arg(fixtures().join("restore.py")).args([repo, identity]).arg("latest").arg(target);
     let output = command.output().unwrap();
@@ -121,60 +121,6 @@ fn the_golden_repository_of_format_version_1_is_still_read() {
         assert!(!contents(&out).is_empty());
         assert_eq!(contents(&out), contents(&other));
     }
-}
-
-/// Makes fixtures/golden-v1 anew, with the same trees in the format as it is now:
-/// `LIFEBOAT_REGENERATE=golden cargo test --test suite golden`, as root. Only before a release.
-#[test]
-fn the_golden_repository_is_made_anew_where_that_is_asked_for() {
-    if std::env::var("LIFEBOAT_REGENERATE").as_deref() != Ok("golden") {
-        return;
-    }
-    assert!(has_tools());
-    let place = Path::new("/srv/example");
-    assert!(!place.exists(), "{} is in the way", place.display());
-    let (old, told) = (fixtures().join("golden-v1"), fixtures().join("golden-v1.json"));
-    let mut text = fs::read_to_string(&told).unwrap();
-    let document: serde_json::Value = serde_json::from_str(&text).unwrap();
-    let sandbox = crate::program::Sandbox::new();
-    let new = sandbox.path("repository");
-    let run = |words: &[&str]| {
-        let mut command = sandbox.command(words);
-        command.env("LIFEBOAT_REPO", &new).env("LIFEBOAT_IDENTITY_FILE", old.join("identity.txt"));
-        let run = finish(command);
-        assert_eq!(run.status, Some(0), "{words:?} {run:?}");
-        run.stdout
-    };
-    let identity = fs::read_to_string(old.join("identity.txt")).unwrap();
-    let secret = identity.lines().find(|line| line.starts_with("AGE-SECRET-KEY-")).unwrap();
-    let identity =
-        lifeboat::crypto::x25519::Identity::parse(&lifeboat::base::secret::SecretText::new(secret.into()));
-    run(&["init", "--recipient", &identity.unwrap().to_recipient().to_string(), "--label", "golden"]);
-    for snapshot in document["snapshots"].as_array().unwrap() {
-        let id = snapshot["id"].as_str().unwrap();
-        let out = sandbox.path(id);
-        let mut command = Command::new("python3");
-        command.arg("-B").arg(fixtures().join("restore.py")).arg(old.join("repository"));
-        command.arg(old.join("identity.txt")).arg(id).arg(&out);
-        assert!(command.status().unwrap().success());
-        let moved = Command::new("cp").arg("-a").arg(out.join("srv/example")).arg(place).status();
-        assert!(moved.unwrap().success());
-        let mut words = vec!["backup", "/srv/example", "--host", "golden", "--json"];
-        for tag in snapshot["tags"].as_array().into_iter().flatten() {
-            words.extend(["--tag", tag.as_str().unwrap()]);
-        }
-        let report: serde_json::Value = serde_json::from_str(&run(&words)).unwrap();
-        text = text.replace(id, report["snapshot"].as_str().unwrap());
-        fs::remove_dir_all(place).unwrap();
-    }
-    let list: serde_json::Value = serde_json::from_str(&run(&["key", "list", "--json"])).unwrap();
-    let digits = list["fingerprint"].as_str().unwrap();
-    let groups: Vec<&str> = (0..8).map(|at| &digits[4 * at..4 * at + 4]).collect();
-    text = text.replace(document["fingerprint"].as_str().unwrap(), &groups.join("-"));
-    fs::remove_dir_all(old.join("repository")).unwrap();
-    let copied = Command::new("cp").arg("-r").arg(&new).arg(old.join("repository")).status();
-    assert!(copied.unwrap().success());
-    fs::write(told, text).unwrap();
 }
 
 #[test]

@@ -33,6 +33,9 @@
 //! - `verifying`: checks share the reading of packs, over time and between machines
 //! - `replicas`: a repository on several stores loses nothing with any of them
 //! - `format`: a repository is read without lifeboat, and old ones stay readable
+//! - `releases`: the repositories and plans of every release are read and continued
+//! - `interface`: whatever the manual of a release names is still there
+//! - `former`: spellings of earlier releases do what they did
 //! - `vectors`: what the format computes is what its test vectors say
 //! - `monitors`: how things stand is told to people, Prometheus, Nagios and Zabbix
 //! - `notify`: people are told, by real peers
@@ -78,6 +81,7 @@ mod fidelity;
 mod file_systems;
 mod foreign;
 mod format;
+mod former;
 mod generated;
 mod guards;
 mod guides;
@@ -86,6 +90,7 @@ mod hostile_input;
 mod in_use;
 mod input;
 mod input_limits;
+mod interface;
 mod jobs;
 mod keys;
 mod kit;
@@ -107,6 +112,7 @@ mod program;
 mod progress;
 mod properties;
 mod quoting;
+mod releases;
 mod remedies;
 mod replicas;
 mod rescue;

@@ -9,8 +9,8 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::published::{Row, SiteFiles};
 use crate::cli::settings::model::Settings;
 use crate::cli::settings::{self, SettingsError, doubts};
-use crate::schema::mistake::{self, Mistake};
 use crate::cli::{former, opening};
+use crate::schema::mistake::{self, Mistake};
 use crate::text::{escape, format};
 
 /// Commands for the configuration.

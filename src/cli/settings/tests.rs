@@ -134,11 +134,14 @@ fn tables(fields: &[Field], path: &str, text: &mut String) {
             Kind::Integer(..) if field.name == "write_quorum" => "2".to_owned(),
             Kind::Integer(low, _) => low.to_string(),
             Kind::Size => "'100M'".to_owned(),
+            Kind::Duration if field.name == "lock_renew" => "'45s'".to_owned(),
             Kind::Duration => "'90s'".to_owned(),
             Kind::Texts | Kind::Paths | Kind::CheckedList(..) => "['one', 'two']".to_owned(),
             _ => match field.name {
                 "endpoint" | "proxy" => "'http://127.0.0.1:9000'",
                 "checksum" => "'off'",
+                "sse" => "'aws:kms'",
+                "conditional" => "'server'",
                 "lock" => "'governance'",
                 _ => "'main'",
             }
