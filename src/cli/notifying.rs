@@ -121,16 +121,18 @@ pub fn ended(context: &Context, activity: &Activity, result: &CommandResult) {
         Err(failure) => (outcome_of(failure.kind()), failure.message().to_owned()),
     };
     let exit_status = result.as_ref().map_or_else(Failure::exit_status, |ending| ending.exit_status());
-    let remedy = result.as_ref().err().and_then(Failure::remedy).cloned().map(Step::from);
-    let figures =
-        Figures { remedy: remedy.clone().or(activity.figures.remedy.clone()), ..activity.figures.clone() };
+    let remedy = result.as_ref().err().and_then(Failure::remedy);
+    let step = remedy.cloned().map(Step::from).or_else(|| activity.figures.remedy.clone());
+    let figures = Figures { remedy: step, ..activity.figures.clone() };
     note(context, &Activity { figures, ..activity.clone() }, outcome, exit_status, &text);
     match (activity.kind, outcome, remedy) {
         ("backup", Outcome::Failed, _) => unprotected(context, activity, &text),
         (.., Some(remedy)) => {
             let repo =
                 if activity.job.is_some() { activity.repository.as_ref() } else { Some(&activity.name) };
-            tell(context, activity, outcome, &advice(&text, &remedy.line(repo.map(String::as_str))));
+            let repo = repo.map(String::as_str);
+            let command = Step::from(remedy.clone()).harmless_line(repo);
+            tell(context, activity, outcome, &advice(&format!("{text}\n{}", remedy.advice(repo)), &command));
         }
         _ => tell(context, activity, outcome, &text),
     }

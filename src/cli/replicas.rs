@@ -20,6 +20,7 @@ use crate::maintain::collect;
 use crate::repo::config::site::{Site, recognise};
 use crate::repo::config::{Config, ConfigError};
 use crate::repo::layout::CONFIG_KEY;
+use crate::repo::remedy::Remedy;
 use crate::repo::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -71,6 +72,13 @@ pub fn meet(client: &Client, welcome: &[String]) {
     }
 }
 
+/// `choice`, but giving up quickly on a replica that has never responded: the others can stand in for it.
+pub fn impatient(choice: &RepositoryChoice) -> RepositoryChoice {
+    let mut quick = choice.clone();
+    quick.tuning.first_answer_limit = FIRST_ANSWER_LIMIT;
+    quick
+}
+
 /// Opens all replicas without checking their contents; `create` selects which ones to create.
 pub fn open_all(
     context: &Context,
@@ -79,9 +87,7 @@ pub fn open_all(
 ) -> Result<Client, Failure> {
     let mut first_error: Option<StoreError> = None;
     let mut opened = Vec::new();
-    // Give up quickly on a replica that has never responded, because the others can stand in for it.
-    let mut quick = choice.clone();
-    quick.tuning.first_answer_limit = FIRST_ANSWER_LIMIT;
+    let quick = impatient(choice);
     for spec in &choice.replicas {
         let store = quick.open(&spec.url, create(&spec.name)).map_err(|error| {
             let why = match &error {
@@ -218,6 +224,14 @@ pub fn warn_of_gaps(context: &Context, client: &Client) {
     }
     if lost.is_empty() && !gap.is_empty() {
         context.output.warn("warning: too few replicas answered in time; newer snapshots may be missing");
+    }
+}
+
+/// `remedy`; or if nothing else is left to do, the sync of a replica that is away.
+pub fn or_sync(client: &Client, remedy: Remedy) -> Remedy {
+    match (remedy, client.away().into_iter().next()) {
+        (Remedy::None, replica @ Some(_)) => Remedy::Sync { replica },
+        (remedy, _) => remedy,
     }
 }
 

@@ -85,7 +85,7 @@ impl Health {
                 let check = self.repository(&record.name).and_then(|one| one.last_check.as_ref());
                 let newest = check.filter(|check| check.ended > last.ended).unwrap_or(last);
                 match &newest.figures.remedy {
-                    Some(remedy) => remedy.line(Some(&record.name)),
+                    Some(remedy) => remedy.harmless_line(Some(&record.name)),
                     None => format!("lifeboat {} --repo {name}", record.kind),
                 }
             }

@@ -262,6 +262,44 @@ fn the_remedies_lead_out_of_damage_to_what_has_a_spare_copy() {
 }
 
 #[test]
+fn one_repair_heals_replicas_from_each_other() {
+    let Used { world, objects, .. } = used();
+    let replica =
+        |name| format!("[[repository.main.replica]]\nname = \"{name}\"\nurl = {:?}\n", world.path(name));
+    let config =
+        format!("[repository.main]\nurl = {:?}\n{}{}", world.path("repo"), replica("b"), replica("c"));
+    fs::write(world.path("lifeboat.toml"), config).unwrap();
+    let run = |words: &[&str]| world.run(&[words, &["--config", "lifeboat.toml", "--repo", "main"]].concat());
+    ok(run(&["replica", "sync", "b", "c"]));
+    for kind in ["config", "certificate", "epoch", "decision", "segment", "snapshot", "old data"] {
+        let key = objects[kind].strip_prefix(world.path("repo")).unwrap();
+        let intact = fs::read(&objects[kind]).unwrap();
+        for (harm, names) in [(Harm::Deleted, &["repo"][..]), (Harm::Halved, &["repo", "b"])] {
+            names.iter().for_each(|name| drop(apply(harm, &world.path(name).join(key))));
+            let repair = run(&["repair"]);
+            assert_eq!(repair.status, Some(0), "{kind} {harm:?}: {repair:?}");
+            let is_intact =
+                |name: &str| fs::read(world.path(name).join(key)).is_ok_and(|body| body == intact);
+            assert!(["repo", "b", "c"].into_iter().all(is_intact), "{kind} {harm:?}: {repair:?}");
+        }
+    }
+    ok(run(&["replica", "status", "--deep"]));
+}
+
+#[test]
+fn what_a_forget_and_a_prune_leave_is_not_worth_a_word() {
+    let world = World::new();
+    fs::create_dir(world.path("source")).unwrap();
+    for seed in 0..3 {
+        fs::write(world.path(format!("source/{seed}")), noise(3000, seed)).unwrap();
+        ok(world.run(&["backup", "source"]));
+    }
+    ok(world.run(&["forget", "--keep-last", "1", "--force", "--prune"]));
+    let check = world.json(&["check", "--json"]);
+    assert!(["findings", "remarks"].iter().all(|field| check[field] == serde_json::json!([])), "{check}");
+}
+
+#[test]
 fn a_lost_slot_keeps_its_last_copy_and_comes_back_with_the_keys_that_it_missed() {
     let Used { world, objects, .. } = used();
     fs::remove_file(&objects["slot"]).unwrap();

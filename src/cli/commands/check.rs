@@ -238,7 +238,7 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
     if context.output.json {
         context.output.document(&Document {
             report: &report,
-            remedy: report.remedy(),
+            remedy: replicas::or_sync(client, report.remedy()),
             replicas: comparison.as_ref(),
         })?;
     } else {

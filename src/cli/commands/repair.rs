@@ -110,23 +110,19 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             copies_added: &copies.added,
             #[serde(flatten)] report: &report,
             snapshots: &damaged,
-            remedy: &remedy,
+            remedy: replicas::or_sync(repository.client(), remedy.clone()),
         })?;
     } else {
         tell_rest(args, context, &found, &damaged, &remedy)?;
     }
-    let is_damaged = if args.dry_run {
-        let stays = |one: &Finding| one.remedy.needs_decision() || !damaged.is_empty();
-        found.findings.iter().any(|one| one.severity == Severity::Damage && stays(one))
-    } else {
-        check::record(context, &found, &remedy)? != Outcome::Done
+    let stays = |one: &Finding| {
+        one.severity == Severity::Damage && (one.remedy.needs_decision() || !damaged.is_empty())
     };
-    Ok(if is_damaged || args.snapshots && !damaged.is_empty() {
-        Outcome::Told(ErrorKind::Damage)
-    } else if args.dry_run {
-        Outcome::Done
-    } else {
-        replicas::ended(context, repository.client())
+    Ok(match if args.dry_run { Outcome::Done } else { check::record(context, &found, &remedy)? } {
+        _ if args.snapshots && !damaged.is_empty() => Outcome::Told(ErrorKind::Damage),
+        _ if args.dry_run && found.findings.iter().any(stays) => Outcome::Told(ErrorKind::Damage),
+        Outcome::Done if !args.dry_run => replicas::ended(context, repository.client()),
+        outcome => outcome,
     })
 }
 
@@ -183,6 +179,7 @@ fn tell_rest(
     damaged: &[Damaged],
     remedy: &Remedy,
 ) -> CommandResult {
+    found.unchecked.iter().for_each(|what| context.output.warning(&format!("not checked: {what}")));
     if !args.snapshots && !damaged.is_empty() {
         let count = format::counted(damaged.len() as u64, "snapshot has", "snapshots have");
         context.output.warn(&format!("{count} lost data; `lifeboat repair --snapshots --dry-run` names it"));

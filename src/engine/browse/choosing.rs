@@ -35,7 +35,12 @@ pub fn choose(
         match reading.tree(b"", &root_of(&chosen.snapshot)?) {
             Err(error) if error.is_partial() => {
                 snapshot_list.snapshots.retain(|snapshot| snapshot.id != id);
-                snapshot_list.unreadable.push(Unreadable { id, host, why: chain(&error) });
+                snapshot_list.unreadable.push(Unreadable {
+                    id,
+                    host,
+                    why: chain(&error),
+                    is_withheld: false,
+                });
             }
             read => {
                 read?;

@@ -18,9 +18,7 @@ pub fn keep(repository: &Repository, key: &Key) -> Result<Option<String>, StoreE
     match repository.client().get_bounded(key, limits::PACK_MAX_BYTES) {
         Ok(body) => keep_body(repository, key, &body).map(Some),
         // These bytes exist, so they must not be overwritten.
-        Err(error @ (StoreError::Denied { .. } | StoreError::Cold { .. } | StoreError::TooLarge { .. })) => {
-            Err(error)
-        }
+        Err(error) if error.is_withheld() || matches!(error, StoreError::TooLarge { .. }) => Err(error),
         Err(error) if error.is_of_one_object() => Ok(None),
         Err(error) => Err(error),
     }

@@ -30,6 +30,8 @@ pub struct Unreadable {
     /// Its host, from the object's name.
     pub host: String,
     pub why: String,
+    /// True if the store does not hand the record out, so that it may be intact.
+    pub is_withheld: bool,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -71,6 +73,7 @@ impl SnapshotList {
                         id: entry.id,
                         host: entry.host,
                         why: error.reason(),
+                        is_withheld: error.is_withheld(),
                     });
                 }
             }

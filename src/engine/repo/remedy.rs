@@ -55,6 +55,8 @@ pub enum Remedy {
     Accept {
         objects: Vec<String>,
     },
+    /// Delete the snapshots that a key has signed after its removal.
+    DeleteRevoked,
     /// No command helps, and none is needed.
     None,
 }
@@ -73,6 +75,13 @@ impl Step {
     pub fn line(&self, repo: Option<&str>) -> String {
         let choice = repo.into_iter().flat_map(|repo| ["--repo", repo]);
         self.command.iter().map(String::as_str).chain(choice).map(shell).collect::<Vec<_>>().join(" ")
+    }
+
+    /// The command for a place that has no room to explain it. What needs a decision must not be typed
+    /// unread, so this is the repair, which ends by naming and explaining it.
+    pub fn harmless_line(&self, repo: Option<&str>) -> String {
+        let is_harmless = !self.needs_decision && !self.command.is_empty();
+        if is_harmless { self.line(repo) } else { Step::from(Remedy::Repair).line(repo) }
     }
 }
 
@@ -100,6 +109,7 @@ impl From<Remedy> for Step {
                 let options = objects.into_iter().flat_map(|object| ["--accept".to_owned(), object]);
                 ("accept", &["check"], options.collect())
             }
+            Remedy::DeleteRevoked => ("delete-revoked", &["prune", "--delete-revoked"], Vec::new()),
             Remedy::None => return Self { action: "none".into(), command: Vec::new(), needs_decision },
         };
         let words = ["lifeboat"].iter().chain(words).map(|word| (*word).to_owned());
@@ -171,15 +181,15 @@ impl Remedy {
             ),
             Remedy::AddKey => format!("with the exported key as --identity, {command} makes a new key slot"),
             Remedy::ReplaceKey { .. } => format!(
-                "put the object back from another copy, or give its owner a new slot with `lifeboat key add`, \
-                 and run {command}"
+                "put the object back from another copy, or give its owner a new slot with `lifeboat key \
+                 add`, and run {command}"
             ),
             Remedy::Release { .. } => format!(
                 "put the lost data back from another copy, or end the snapshot's protection with {command}"
             ),
             Remedy::GiveUpData => format!(
-                "put the lost data back from another copy, or give it up with {command}, which keeps the rest \
-                 of each snapshot"
+                "put the lost data back from another copy, or give it up with {command}, which keeps the \
+                 rest of each snapshot"
             ),
             Remedy::Forget { .. } => {
                 format!("put what is lost back from another copy, or abandon the snapshot with {command}")
@@ -188,6 +198,9 @@ impl Remedy {
                 "find out what became of the object, and put it back from another copy; or accept the loss \
                  with {command}"
             ),
+            Remedy::DeleteRevoked => {
+                format!("keep what you trust with `lifeboat undelete`, then run {command}")
+            }
             Remedy::None => String::new(),
         }
     }
@@ -213,6 +226,7 @@ mod tests {
     fn like_remedies_become_one_command_that_a_shell_takes() {
         let one = Remedy::first(["b c", "a", "a"].map(Remedy::accept));
         assert!(one.needs_decision());
+        assert_eq!(Step::from(one.clone()).harmless_line(None), "lifeboat repair");
         let line = Step::from(one).line(Some("my disk"));
         assert_eq!(line, "lifeboat check --accept a --accept 'b c' --repo 'my disk'");
     }

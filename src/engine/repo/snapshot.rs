@@ -275,6 +275,11 @@ pub enum SnapshotError {
 }
 
 impl SnapshotError {
+    /// Whether the store does not hand the record out, which says nothing about its state.
+    pub fn is_withheld(&self) -> bool {
+        matches!(self, SnapshotError::Store(error) if error.is_withheld())
+    }
+
     /// Why one snapshot cannot be read, for a message that already names the snapshot.
     pub fn reason(&self) -> String {
         match self {

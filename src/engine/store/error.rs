@@ -155,6 +155,11 @@ impl StoreError {
         }
     }
 
+    /// Whether the store has the object and does not hand it out, which says nothing about its state.
+    pub fn is_withheld(&self) -> bool {
+        matches!(self, StoreError::Denied { .. } | StoreError::Cold { .. })
+    }
+
     /// Whether the same operation may succeed if it is repeated a little later.
     pub fn is_transient(&self) -> bool {
         let source = match self {

@@ -68,6 +68,8 @@ pub fn print_result(context: &Context, report: &CheckReport, away: &[&str]) -> C
         let _ = writeln!(text, "{}: {found} of damage; {lost}\n{looked}", style.red("DAMAGED"));
     } else if report.lacks_key {
         let _ = writeln!(text, "{}", of_names(report));
+    } else if report.withheld.is_some() {
+        let _ = writeln!(text, "not all snapshots could be checked; no damage found in the rest\n{looked}");
     } else if !context.output.quiet {
         let away =
             if away.is_empty() { String::new() } else { format!("; not compared: {}", away.join(", ")) };
@@ -106,14 +108,11 @@ pub fn alarm(report: &CheckReport, remedy: &Remedy, repository: &str) -> String 
             let _ = writeln!(text, "  loses {path}");
         });
     }
-    // What gives something up is never the command to type unread.
-    let first = match remedy {
-        Remedy::Sync { .. } | Remedy::Repair | Remedy::ReadData => {
-            Step::from(remedy.clone()).line(Some(repository))
-        }
-        _ => format!("lifeboat check --repo {}", escape::shell(repository)),
+    let command = match remedy {
+        Remedy::None => format!("lifeboat check --repo {}", escape::shell(repository)),
+        remedy => Step::from(remedy.clone()).harmless_line(Some(repository)),
     };
-    advice(format!("{text}\n{}", remedy.advice(Some(repository))).trim_end(), &first)
+    advice(format!("{text}\n{}", remedy.advice(Some(repository))).trim_end(), &command)
 }
 
 /// The result of a check whose key cannot read snapshots.

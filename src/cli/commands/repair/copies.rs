@@ -8,6 +8,8 @@ use crate::cli::commands::replica::heal::heal;
 use crate::cli::commands::replica::status;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
+use crate::cli::replicas;
+use crate::repo::config::site::{Site, recognise};
 use crate::repo::open::Repository;
 use crate::repo::slots::removal;
 use crate::repo::{aside, spare};
@@ -47,6 +49,16 @@ fn equalise(
     copies: &mut Copies,
 ) -> Result<(), Failure> {
     let client = repository.client();
+    let members = replicas::set_of(client)?.members();
+    let quick = replicas::impatient(&context.repository(None)?);
+    // A replica that has only lost its config is no unmounted disk: its spare copy says what it holds.
+    for member in members.iter().filter(|member| member.store().is_none()) {
+        if let Ok(store) = quick.open(&member.spec.url, false)
+            && recognise(client, &*store).is_ok_and(|site| site == Site::Repository(repository.id()))
+        {
+            member.include(store);
+        }
+    }
     let mut keep = |key: &Key, bad: &Bytes| {
         aside::keep_body(repository, key, bad).map(|kept| copies.kept_aside.push(kept)).is_ok()
     };
@@ -57,11 +69,14 @@ fn equalise(
     }
     let compared = status::compare(context, client, Depth::Listings)?.replicas;
     let missing: BTreeSet<String> = compared.iter().flat_map(|one| &one.missing).cloned().collect();
-    if is_dry_run || missing.is_empty() {
+    let is_behind = |at: &usize| {
+        compared[*at].is_reachable && !(compared[*at].missing.is_empty() && members[*at].queue.is_empty())
+    };
+    let which: Vec<usize> = (0..compared.len()).filter(is_behind).collect();
+    if is_dry_run || which.is_empty() {
         copies.added = missing.into_iter().collect();
         return Ok(());
     }
-    let which: Vec<usize> = (0..compared.len()).filter(|at| !compared[*at].missing.is_empty()).collect();
     let (progress, interrupt) = (context.output.progress(), context.interrupt()?);
     let filling = FillContext { vouching: spare::VOUCHING, monitor: &progress, interrupt, until: None };
     let filled = client.with_replicas(|set| set.sync(&which, &missing, &filling)).unwrap_or_default();

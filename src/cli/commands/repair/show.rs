@@ -49,9 +49,6 @@ pub fn done(context: &Context, report: &RepairReport, copies: &Copies, is_dry_ru
     for (name, why) in &report.packs_unusable {
         context.output.warn(&format!("pack {name} cannot be added to the index: {why}"));
     }
-    for name in &report.unchecked {
-        context.output.warning(&format!("{name} was left alone, because the store does not hand it out"));
-    }
     if context.output.quiet {
         return Ok(Outcome::Done);
     }

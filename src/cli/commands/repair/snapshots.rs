@@ -58,7 +58,7 @@ pub fn repair(
     };
     // The index is read after the snapshots were listed, so it contains everything that they need.
     let SnapshotList { snapshots, unreadable, .. } = SnapshotList::read(client, keyring)?;
-    found.extend(unreadable.into_iter().map(|one| Damaged {
+    found.extend(unreadable.into_iter().filter(|one| !one.is_withheld).map(|one| Damaged {
         snapshot: one.id,
         new: None,
         lost: Losses::default(),

@@ -31,6 +31,10 @@ pub fn check_snapshots(
             (Ok(snapshot), Standing::There) if !published.is_merged => {
                 check_segments_of(snapshot, &published.sessions, &key, findings);
             }
+            (Err(error), Standing::Unreadable) if error.is_withheld() => {
+                findings.unchecked(chain(error));
+                findings.withheld = Some(error.kind());
+            }
             (Err(error), Standing::Unreadable) => {
                 let finding =
                     findings.damage("snapshot-damaged", key, chain(error), Remedy::forget(entry.id));
@@ -46,7 +50,10 @@ pub fn check_snapshots(
         let finding = findings.damage("no-snapshot", "snapshots/", what, Remedy::Backup);
         findings.explain(finding, "nothing can be restored");
     }
-    check_lone_sessions(&published.sessions, &census, findings);
+    // After a `prune`, the segments of a forgotten snapshot stay for as long as others need its packs.
+    if !published.is_merged {
+        check_lone_sessions(&published.sessions, &census, findings);
+    }
     remark_on(&census, findings);
     Ok(census.snapshots(Standing::There).cloned().collect())
 }

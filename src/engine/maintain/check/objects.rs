@@ -142,7 +142,7 @@ fn check_session(
             findings.useless("session-damaged", key, error.to_string());
             return Ok(());
         }
-        Err(error @ (StoreError::Denied { .. } | StoreError::Cold { .. })) => {
+        Err(error) if error.is_withheld() => {
             findings.unchecked(chain(&error));
             return Ok(());
         }

@@ -145,6 +145,9 @@ pub struct CheckReport {
     /// True if no snapshot was checked because the key's role cannot read snapshots.
     #[serde(skip)]
     pub lacks_key: bool,
+    /// Why the store did not hand out some snapshot, if it did not.
+    #[serde(skip)]
+    pub withheld: Option<ErrorKind>,
     pub counts: CheckCounts,
     /// The first thousand files with lost contents.
     pub lost_files: Vec<LostFile>,
@@ -234,9 +237,13 @@ impl CheckReport {
         if lost.is_empty() { "no file loses contents".into() } else { lost.join(", ") }
     }
 
-    /// `Damage` if damage was found; otherwise `Key` if the key cannot read snapshots.
+    /// `Damage` if damage was found; otherwise why snapshots could not be checked, if some could not.
     pub fn failure(&self) -> Option<ErrorKind> {
-        if self.damage_count > 0 { Some(ErrorKind::Damage) } else { self.lacks_key.then_some(ErrorKind::Key) }
+        if self.damage_count > 0 {
+            Some(ErrorKind::Damage)
+        } else {
+            self.lacks_key.then_some(ErrorKind::Key).or(self.withheld)
+        }
     }
 }
 
@@ -272,6 +279,8 @@ pub struct Findings {
     affected: BTreeSet<SnapshotId>,
     /// Whether the key's role cannot read snapshots.
     pub lacks_key: bool,
+    /// See [`CheckReport::withheld`].
+    pub withheld: Option<ErrorKind>,
     pub counts: CheckCounts,
 }
 
@@ -491,6 +500,7 @@ impl Findings {
             remarks: self.remarks,
             unchecked: self.unchecked,
             lacks_key: self.lacks_key,
+            withheld: self.withheld,
             counts: self.counts,
             lost_files: self.lost_files,
             lost_file_count: self.lost_file_count,

@@ -360,6 +360,18 @@ fn what_could_not_be_checked_is_told_with_the_reason() {
 }
 
 #[test]
+fn a_snapshot_that_the_store_does_not_return_is_neither_damaged_nor_checked() {
+    let mut fixture = repository();
+    let key = fixture.keys("snapshots/").remove(0);
+    let denied = FaultPlan::new(1).from(0, Fault::Deny).under(key.as_str());
+    let store = FaultyStore::new(Arc::new(fixture.store.clone()), denied);
+    fixture.client = Client::new(Arc::new(store)).unwrap();
+    let report = run(&fixture, ReadData::None);
+    assert_eq!((findings(&report).as_str(), report.failure()), ("", Some(ErrorKind::Failed)));
+    assert!(report.unchecked.iter().any(|text| text.contains(key.as_str())), "{report:?}");
+}
+
+#[test]
 fn a_runbook_that_the_store_does_not_return_is_not_passed_over() {
     let mut fixture = repository();
     fixture.client.create(&Key::new("runbooks/a/1").unwrap(), "x".into()).unwrap();

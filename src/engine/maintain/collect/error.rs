@@ -41,8 +41,7 @@ pub enum CollectError {
     Segment { name: SegmentName, what: String },
     #[error(
         "nothing is collected while the records of {count} or more snapshots are lost: their data may be \
-         complete; run `lifeboat check`, which names them, put them back from another copy, or abandon them \
-         with `lifeboat check --accept OBJECT`"
+         complete"
     )]
     Lost { count: usize },
     #[error(
@@ -51,8 +50,7 @@ pub enum CollectError {
     )]
     NoSnapshot,
     #[error(
-        "nothing is deleted: {} signed with a removed key appeared after its removal; keep what you trust \
-         with `lifeboat undelete`, then run `lifeboat prune --delete-revoked`",
+        "nothing is deleted: {} signed with a removed key appeared after its removal",
         format::counted(*.count as u64, "snapshot", "snapshots")
     )]
     Revoked { count: usize },
@@ -117,6 +115,7 @@ impl CollectError {
         match self {
             CollectError::Thin { .. } => Remedy::Sync { replica: None },
             CollectError::Replaced => Remedy::Repair,
+            CollectError::Revoked { .. } => Remedy::DeleteRevoked,
             CollectError::Junk { .. } => Remedy::None,
             _ if self.kind() != ErrorKind::Damage => Remedy::None,
             CollectError::Snapshot { id, .. } => Remedy::forget(*id),

@@ -87,7 +87,12 @@ fn where_nothing_fits_the_error_says_what_there_is() {
 #[test]
 fn an_unreadable_record_is_told_and_hides_no_other() {
     let mut snapshot_list = several();
-    let unreadable = Unreadable { id: SnapshotId([9; 16]), host: "web1".into(), why: "cut off".into() };
+    let unreadable = Unreadable {
+        id: SnapshotId([9; 16]),
+        host: "web1".into(),
+        why: "cut off".into(),
+        is_withheld: false,
+    };
     snapshot_list.unreadable.push(unreadable);
     let choose =
         |name: &str| snapshot_list.choose(&SnapshotName::from_str(name).unwrap(), &Filter::default(), NOW);

@@ -101,7 +101,7 @@ impl Reader<'_> {
         match self.client.finish(self.store.get_bounded(key, 2 * limits::CONFIG_MAX_BYTES)) {
             Ok(body) => Ok(Some(body)),
             Err(StoreError::NotFound { .. }) => Ok(None),
-            Err(error @ (StoreError::Denied { .. } | StoreError::Cold { .. })) => Err(error),
+            Err(error) if error.is_withheld() => Err(error),
             Err(error) if error.is_of_one_object() => Ok(Some(Bytes::new())),
             Err(error) => Err(error),
         }
