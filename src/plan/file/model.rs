@@ -7,11 +7,13 @@ use std::time::Duration;
 
 use serde::{Deserialize, Deserializer, de::Error as _};
 
-use crate::plan::file::schema::SCHEMA;
 use crate::restore::options::Sample;
 use crate::schema::values::{duration, list, size};
 use crate::sys::exact_path::ExactPath;
 use crate::system::action::DiskIdentity;
+
+/// The required value of a plan file's `schema` key.
+pub const SCHEMA: &str = "lifeboat.plan-file/1";
 
 #[derive(Clone, Debug, PartialEq, Deserialize)]
 #[serde(deny_unknown_fields)]

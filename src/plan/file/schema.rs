@@ -1,13 +1,10 @@
 //! Every key of a plan file. Used for validation and for the manual page lifeboat-plan-file(5).
 
-use crate::plan::file::model::DiskName;
+use crate::plan::file::model::{DiskName, SCHEMA};
 use crate::repo::choose::name::SnapshotName;
 use crate::schema::values::{command, pattern};
 use crate::schema::{Field, Kind, PATTERNS, Variant, field, former, required, variant};
 use crate::sys::exact_path::ExactPath;
-
-/// The required value of a plan file's `schema` key.
-pub const SCHEMA: &str = "lifeboat.plan-file/1";
 
 /// A name that is used in ids and file names.
 pub const NAME: Kind = Kind::Checked("a name in quotes: letters, digits, `.`, `_` and `-`", name);
