@@ -279,6 +279,7 @@ mod tests {
                 destroys: Vec::new(),
                 writes: None,
                 rows: None,
+                dump: None,
                 fallback: None,
                 repeatable: true,
                 volatile: false,
