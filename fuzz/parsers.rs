@@ -117,7 +117,7 @@ pub fn pack(input: &[u8]) -> bool {
     let object = Bytes::from(sealed::seal(&KEYS.recipient, &[plain, &trailer.encode()].concat()).unwrap());
     let mut fetch =
         |range: Range<u64>| Ok::<_, Infallible>(object.slice(range.start as usize..range.end as usize));
-    let reader = PackReader::open(&KEYS.identities, object.len() as u64, &mut fetch).unwrap();
+    let reader = PackReader::open(&KEYS.identities, object.len() as u64, fetch).unwrap();
     let Ok(directory) = reader.read_directory(&mut fetch) else { return false };
 
     let mut again = Vec::new();

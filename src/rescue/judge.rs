@@ -166,9 +166,10 @@ pub fn judge(plan: &Plan, record: &RunRecord, rehearsal: &mut Rehearsal) {
     for ((snapshot, dump), steps) in by_dump(plan, record) {
         if rehearsal.uses(snapshot) {
             rehearsal.check(&check_of(&dump));
-            match steps.iter().all(|one| one.record.is_done()) {
-                true => count_loaded(&dump, &steps, rehearsal),
-                false => note_unloaded(plan, &dump, &steps, rehearsal),
+            if steps.iter().all(|one| one.record.is_done()) {
+                count_loaded(&dump, &steps, rehearsal);
+            } else {
+                note_unloaded(plan, &dump, &steps, rehearsal);
             }
         }
     }

@@ -116,7 +116,7 @@ proptest! {
         let pack = pack_of(&blocks, &identities[0]);
         let mut fetch =
             |range: Range<u64>| Ok::<_, Infallible>(pack.body.slice(range.start as usize..range.end as usize));
-        let reader = PackReader::open(&identities, pack.body.len() as u64, &mut fetch).unwrap();
+        let reader = PackReader::open(&identities, pack.body.len() as u64, fetch).unwrap();
         let directory = reader.read_whole(&mut fetch, |_, id, chunk| *id == id_of(chunk)).unwrap();
         let listed = directory.blocks.iter().flat_map(|block| &block.chunks).map(|(id, _)| *id);
         prop_assert!(listed.eq(blocks.iter().flatten().map(|chunk| id_of(chunk))));
@@ -155,7 +155,7 @@ proptest! {
         names in btree_set("[ab!#*?\\[\\]{},\\\\ \t~$^é-]{1,4}", 2..5),
     ) {
         for name in &names {
-            let patterns = Patterns::new(&[literal_pattern(&format!("/d/{name}"))]).unwrap();
+            let patterns = Patterns::new(&[literal_pattern(format!("/d/{name}"))]).unwrap();
             for other in &names {
                 let matches = patterns.matches(format!("/d/{other}").as_bytes(), 0, false);
                 prop_assert_eq!(matches, name == other, "{:?} against {:?}", name, other);

@@ -139,7 +139,7 @@ impl Invocation {
     /// The command as it could be typed into a shell; only for display.
     pub fn display(&self) -> String {
         let words = std::iter::once(&self.program).chain(&self.arguments);
-        words.map(|word| quote::printed(word)).collect::<Vec<_>>().join(" ")
+        words.map(quote::printed).collect::<Vec<_>>().join(" ")
     }
 
     /// Runs the program to completion. Fails if it cannot be started or its input cannot be read. An

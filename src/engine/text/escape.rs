@@ -79,7 +79,8 @@ pub fn path(raw: impl AsRef<OsStr>) -> String {
 }
 
 fn escape(raw: &str, keep_lines: bool) -> Cow<'_, str> {
-    let unsafe_here = |c: char| !is_harmless(c) && !(keep_lines && matches!(c, '\n' | '\t'));
+    let is_kept = |c: char| is_harmless(c) || keep_lines && matches!(c, '\n' | '\t');
+    let unsafe_here = |c: char| !is_kept(c);
     if !raw.contains(unsafe_here) {
         return Cow::Borrowed(raw);
     }

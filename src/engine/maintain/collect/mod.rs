@@ -233,7 +233,7 @@ impl Run<'_> {
         monitor.event(Event::Stage("finding out what is needed"));
         // The index is read after the snapshots were listed, so it contains everything that they need.
         let survey = repository.clone().survey(doomed)?;
-        survey.indexed.index().revoke(live.revoked().into_iter());
+        survey.indexed.index().revoke(live.revoked());
         if let Some(damaged) = survey.indexed.index().damaged().first() {
             return Err(CollectError::Segment { name: damaged.name, what: damaged.error.to_string() });
         }
