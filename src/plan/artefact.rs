@@ -303,12 +303,15 @@ impl Plan {
             Ok(plan) if id_of(&plan.content)? == plan.id => Ok(plan),
             other => early::read(text.as_bytes()).map_or(other, Ok),
         };
-        let mut plan = plan.map_err(|error| broken(error.to_string()))?;
+        let changed = || broken("it was changed after it was built".into());
+        let mut plan = plan.map_err(|error| {
+            if early::is_changed(text.as_bytes()) { changed() } else { broken(error.to_string()) }
+        })?;
         if plan.schema != SCHEMA {
             return Err(broken(format!("its schema is {:?}, not {SCHEMA}", plan.schema)));
         }
         if plan.as_built.is_none() && id_of(&plan.content)? != plan.id {
-            return Err(broken("it was changed after it was built".into()));
+            return Err(changed());
         }
         for step in &mut plan.content.steps {
             if let Work::Action(action) = &mut step.work {

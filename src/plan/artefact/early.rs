@@ -6,7 +6,7 @@
 
 use serde_json::{Map, Value, json};
 
-use super::{Plan, canonical};
+use super::{Plan, SCHEMA, canonical};
 use crate::base::hex;
 use crate::plan::error::PlanError;
 
@@ -34,17 +34,26 @@ pub fn document(plan: &Plan) -> Result<Value, PlanError> {
     Ok(document)
 }
 
-/// The plan in `bytes`; `None` unless it is one whose content is what its id says.
-pub fn read(bytes: &[u8]) -> Option<Plan> {
+/// The document in `bytes` without what `--json` filled in, and whether its content is what its id says.
+fn as_built(bytes: &[u8]) -> Option<(Value, bool)> {
     let mut as_built: Value = serde_json::from_slice(bytes).ok()?;
     for files in restores(&mut as_built) {
         let implied = files.remove(IMPLIED).unwrap_or_default();
         files.retain(|name, _| implied.as_array().is_none_or(|implied| !implied.contains(&json!(name))));
     }
     let hash = blake3::hash(&canonical(as_built.get("content")?).ok()?);
-    if *as_built.get("id")? != hex::encode(hash.as_bytes()) {
-        return None;
-    }
+    let is_intact = *as_built.get("id")? == hex::encode(hash.as_bytes());
+    Some((as_built, is_intact))
+}
+
+/// True if `bytes` hold a plan, in whichever spelling, whose content is not what its id says.
+pub fn is_changed(bytes: &[u8]) -> bool {
+    as_built(bytes).is_some_and(|(plan, is_intact)| !is_intact && plan["schema"] == SCHEMA)
+}
+
+/// The plan in `bytes`; `None` unless it is one whose content is what its id says.
+pub fn read(bytes: &[u8]) -> Option<Plan> {
+    let (as_built, _) = as_built(bytes).filter(|(_, is_intact)| *is_intact)?;
     let mut plan = as_built.clone();
     for files in restores(&mut plan) {
         files.entry("paths").or_insert(json!([]));
