@@ -14,6 +14,7 @@ use crate::restore::source::Origin;
 use crate::restore::trust::Trust;
 use crate::sys::file::absolute;
 use crate::sys::holders::identity;
+use crate::sys::mounts::Mounts;
 use crate::text::escape;
 
 #[derive(Clone, Copy)]
@@ -26,7 +27,7 @@ pub struct Guards<'a> {
 }
 
 /// The local files that backups and recoveries depend on. They are recognised by device and inode, so links
-/// and bind mounts do not matter. No restore deletes any of them.
+/// and bind mounts do not matter, not even those of a part. No restore deletes any of them.
 #[derive(Clone, Debug)]
 pub struct Protected {
     /// The directories of the repository in use and of its replicas. Nothing is written there.
@@ -110,7 +111,7 @@ impl Protected {
             if self.stores.iter().any(|store| store.exists() && is_inside(store, &place)) {
                 return Err(Refusal::AroundRepository(place));
             }
-            if self.local.iter().any(|own| is_same(own, &place)) {
+            if with_parts(&self.local).iter().any(|own| is_same(own, &place)) {
                 return Err(Refusal::OwnDirectory(place));
             }
         }
@@ -119,10 +120,15 @@ impl Protected {
 
     /// Refuses to write at or below `place`, which need not exist, if it is in a repository.
     pub fn admit_place(&self, place: &Path) -> Result<(), Refusal> {
-        if self.stores.iter().chain(&self.other_stores).any(|store| is_inside(place, store)) {
+        if self.all_stores().iter().any(|store| is_inside(place, store)) {
             return Err(Refusal::InRepository(absolute(place)));
         }
         Ok(())
+    }
+
+    /// The directories of all repositories, and the parts of them that are mounted elsewhere.
+    pub(super) fn all_stores(&self) -> Vec<PathBuf> {
+        with_parts(&[&self.stores[..], &self.other_stores[..]].concat())
     }
 
     /// Refuses to write the single file `path` if it is in a repository, or is a key in use.
@@ -145,8 +151,16 @@ impl Protected {
         let real = paths.iter().filter_map(|path| fs::canonicalize(path).ok());
         let real: Vec<PathBuf> = real.filter(|path| !paths.contains(path)).collect();
         paths.extend(real);
-        paths
+        with_parts(&paths)
     }
+}
+
+/// `directories`, followed by the paths at which mounts show parts of them.
+pub(super) fn with_parts(directories: &[PathBuf]) -> Vec<PathBuf> {
+    // Without /proc, only whole directories are recognised.
+    let mounts = Mounts::of_system().unwrap_or_default();
+    let parts = directories.iter().flat_map(|directory| mounts.parts_of(directory));
+    directories.iter().cloned().chain(parts).collect()
 }
 
 /// The directories or files at the target that the restore is asked to write.

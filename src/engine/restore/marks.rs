@@ -4,7 +4,7 @@ use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use crate::restore::guard::Protected;
+use crate::restore::guard::{Protected, with_parts};
 use crate::sys::stat::{FileKind, Stat};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub enum Held {
 impl Held {
     pub fn why(self) -> &'static str {
         match self {
-            Held::Store => "it is a repository",
+            Held::Store => "it is a repository, or a part of one",
             Held::Local => "it is Lifeboat's state or cache directory",
             Held::Key => "it is the key that opens the repository",
             Held::Settings => "it belongs to Lifeboat's configuration",
@@ -37,14 +37,10 @@ pub struct Marks<'a> {
 
 impl<'a> Marks<'a> {
     pub fn of(protected: &'a Protected) -> Self {
-        let Protected { stores, other_stores, local, keys, settings } = protected;
-        let lists = [
-            (stores, Held::Store),
-            (other_stores, Held::Store),
-            (local, Held::Local),
-            (keys, Held::Key),
-            (settings, Held::Settings),
-        ];
+        let Protected { local, keys, settings, .. } = protected;
+        let (stores, local) = (protected.all_stores(), with_parts(local));
+        let lists =
+            [(&stores, Held::Store), (&local, Held::Local), (keys, Held::Key), (settings, Held::Settings)];
         let stat = |path: &Path| Stat::of_path(path.as_os_str().as_bytes()).ok();
         let mut entries = Vec::new();
         for (path, held) in lists.into_iter().flat_map(|(list, held)| list.iter().map(move |it| (it, held))) {

@@ -1,11 +1,13 @@
 //! Leaves protected files and directories alone, wherever the walk meets them at the target.
 
+use std::io::Read as _;
 use std::path::PathBuf;
 
 use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::error::RestoreError;
 use crate::restore::items::Action;
 use crate::restore::marks::Held;
+use crate::restore::options::Overwrite;
 use crate::restore::walk::{Frame, Scope, Walk};
 use crate::sys::dir::DirHandle;
 use crate::sys::stat::Stat;
@@ -32,9 +34,8 @@ impl Walk<'_> {
                 (!is_empty, true)
             }
             Held::Key => {
-                let is_single = self.options.selection.subpath.is_some() && self.found.root.is_none();
-                let differs = entry.size != there.size || entry.mtime != there.mtime;
-                (differs, is_single || self.paths.contains(&self.path))
+                let is_same = self.has_contents(frame, entry).unwrap_or(false);
+                (!is_same, self.options.overwrite != Overwrite::Never)
             }
         };
         let item = self.found.items.push(frame.item, entry, Action::Kept)?;
@@ -44,6 +45,23 @@ impl Walk<'_> {
             self.warn_left(held);
         }
         Ok(true)
+    }
+
+    /// Whether the file of the name of `entry` at the target has its contents; `None` if that is unknown.
+    fn has_contents(&self, frame: &Frame, entry: &Entry) -> Option<bool> {
+        let dir = self.open(frame.existing.as_ref()).ok()??;
+        let (file, stat) = dir.open_regular_child(&entry.name).ok()?;
+        if entry.kind != EntryKind::File || entry.size != stat.size || entry.content_bytes() != stat.size {
+            return Some(false);
+        }
+        for id in self.source.resolve(&entry.chunks).ok()? {
+            let (len, mut chunk) = (self.source.locate(&id).ok()?.len, Vec::new());
+            (&file).take(u64::from(len)).read_to_end(&mut chunk).ok()?;
+            if self.source.chunk_id(&chunk) != id {
+                return Some(false);
+            }
+        }
+        Some(true)
     }
 
     /// Refuses the directory `entry` if a link at the target leads from it to `destination` in a repository.

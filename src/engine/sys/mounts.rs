@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::file::sync_file_system;
+use crate::sys::holders::identity;
 
 const TABLE: &str = "/proc/self/mountinfo";
 
@@ -82,9 +83,42 @@ impl Mounts {
         self.0.iter().filter(move |mount| mount.device == device).map(|mount| mount.point.as_path())
     }
 
+    /// The paths outside `directory` at which mounts show something that lies inside it.
+    pub fn parts_of(&self, directory: &Path) -> Vec<PathBuf> {
+        let Ok(directory) = fs::canonicalize(directory) else { return Vec::new() };
+        let mut parts = Vec::new();
+        for own in &self.0 {
+            // What `own` contributes to the directory: its path here, and its path in the file system.
+            let (here, there) = match directory.strip_prefix(&own.point) {
+                Ok(below) => (&directory, joined(&own.root, below)),
+                Err(_) if own.point.starts_with(&directory) => (&own.point, own.root.clone()),
+                Err(_) => continue,
+            };
+            for other in self.0.iter().filter(|other| other.device == own.device) {
+                let (inside, outside) =
+                    match (other.root.strip_prefix(&there), there.strip_prefix(&other.root)) {
+                        (Ok(below), _) => (joined(here, below), other.point.clone()),
+                        (_, Ok(below)) => (here.clone(), joined(&other.point, below)),
+                        _ => continue,
+                    };
+                // A later mount may hide either path.
+                let is_same = || identity(&inside).is_some_and(|one| identity(&outside) == Some(one));
+                if inside != directory && !outside.starts_with(&directory) && is_same() {
+                    parts.push(outside);
+                }
+            }
+        }
+        parts
+    }
+
     pub fn has(&self, path: &Path) -> bool {
         self.0.iter().any(|mount| mount.point == path)
     }
+}
+
+/// `below` in `top`, without the slash that `join` adds for an empty path, and that no file may have.
+fn joined(top: &Path, below: &Path) -> PathBuf {
+    top.components().chain(below.components()).collect()
 }
 
 impl Mount {
