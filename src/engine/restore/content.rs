@@ -298,6 +298,10 @@ impl Run<'_> {
                 opened => opened?.0,
             };
             if slot.way == WriteMode::InPlace && !slot.begun {
+                if self.is_dense(number) {
+                    content::reserve(&file, self.plan.items.get(number).size)
+                        .map_err(|error| SysError::new("reserve space for", self.path(number), error))?;
+                }
                 dir.close_to_others(name, &file, &self.wanted(number, false).attributes())?;
             }
             file
@@ -319,11 +323,14 @@ impl Run<'_> {
         Ok(file)
     }
 
+    fn is_dense(&self, number: u32) -> bool {
+        self.plan.items.holes(number).is_empty() && !self.options.sparse
+    }
+
     fn prepare(&self, file: &File, number: u32) -> io::Result<()> {
         let size = self.plan.items.get(number).size;
         content::set_len(file, size)?;
-        let is_dense = self.plan.items.holes(number).is_empty() && !self.options.sparse;
-        if is_dense && size >= PREALLOCATE_MIN_BYTES {
+        if self.is_dense(number) && size >= PREALLOCATE_MIN_BYTES {
             content::preallocate(file, 0, size)?;
         }
         Ok(())
@@ -378,10 +385,13 @@ impl Run<'_> {
             WriteMode::Beside => dir.unlink(&name_beside(&path)),
             WriteMode::InPlace => {
                 let incomplete = name_incomplete(&path);
-                dir.rename(items.name(number), dir, &incomplete, true).map(|()| {
-                    let (path, incomplete) = (show_path(&self.path(number)), show_path(&incomplete));
-                    self.note(format!("{path} was only updated in part, and is now called {incomplete}"));
-                })
+                let renamed = dir.rename(items.name(number), dir, &incomplete, true);
+                let fate = match renamed {
+                    Ok(()) => format!("is now called {}", show_path(&incomplete)),
+                    Err(_) => "its old contents are gone".to_owned(),
+                };
+                self.note(format!("{} was only updated in part, and {fate}", show_path(&self.path(number))));
+                renamed
             }
         };
         if let Err(error) = done {

@@ -35,6 +35,16 @@ pub fn preallocate(file: &File, offset: u64, length_bytes: u64) -> io::Result<()
     }
 }
 
+/// Reserves space for overwriting `file` with `size_bytes`, where the file system can. A failure leaves the
+/// contents as they are.
+pub fn reserve(file: &File, size_bytes: u64) -> io::Result<()> {
+    let old_bytes = file.metadata()?.len();
+    preallocate(file, 0, size_bytes).inspect_err(|_| {
+        // Gives back what was reserved beyond the end; the original error is reported.
+        let _ = file.set_len(old_bytes);
+    })
+}
+
 /// Makes the range read as zeros, as a hole if possible. The length only changes if zeros are written.
 pub fn punch_hole(file: &File, offset: u64, length_bytes: u64) -> io::Result<()> {
     if length_bytes == 0 {

@@ -1,7 +1,8 @@
 //! Replaces a file beneath the target, by writing a temporary file and renaming it.
 //!
 //! That is atomic, except for a file that is a mount point, as configuration files are in containers. Nothing
-//! can be renamed over it, so it is overwritten once its new contents are complete.
+//! can be renamed over it, so it is overwritten once its new contents are complete and room for them is
+//! reserved.
 
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _, Write as _};
@@ -14,6 +15,7 @@ use crate::sys::habits;
 use crate::sys::stat::FileKind;
 use crate::sys::target::TargetDir;
 use crate::sys::target::attributes::Attributes;
+use crate::sys::target::content;
 
 /// Maximum file size for `change_file`.
 const FILE_MAX_BYTES: u64 = 16 << 20;
@@ -63,13 +65,18 @@ impl TargetDir {
             Err(error) => return Err(self.handle().error("replace", name, error.source)),
         }
         let (file, _) = self.open_existing_for_update(name)?;
+        let reserved = contents.metadata().and_then(|new| content::reserve(&file, new.len()));
+        reserved.map_err(|error| self.handle().error("reserve space for", name, error))?;
         self.close_to_others(name, &file, wanted)?;
         let mut copy = || {
             contents.rewind()?;
             file.set_len(io::copy(&mut contents, &mut &file)?)?;
             habits::sync_file(&file)
         };
-        copy().map_err(|error| self.handle().error("overwrite the mounted file", name, error))?;
+        copy().map_err(|error: io::Error| {
+            let error = io::Error::new(error.kind(), format!("{error}; its old contents are gone"));
+            self.handle().error("overwrite the mounted file", name, error)
+        })?;
         self.unlink(draft)?;
         Ok(Some(file))
     }
