@@ -19,7 +19,7 @@ use crate::notify::event::Outcome;
 use crate::repo::remedy::Step;
 use crate::store::replicas::status::ReplicaState;
 use crate::sys::error::SysError;
-use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
+use crate::sys::file::{atomic_write, create_private_dir, fitting_name, read_bounded};
 use crate::sys::lock::{Lock, acquire_waiting};
 
 const RECORD_MAX_BYTES: u64 = 1 << 20;
@@ -288,11 +288,15 @@ impl Records {
     }
 
     fn path(&self, kind: &str, name: &str) -> PathBuf {
-        self.dir.join(format!("{}@{}.json", percent(kind), percent(name)))
+        self.file(kind, name, "json")
     }
 
     fn marker(&self, kind: &str, name: &str) -> PathBuf {
-        self.path(kind, name).with_extension("running")
+        self.file(kind, name, "running")
+    }
+
+    fn file(&self, kind: &str, name: &str, extension: &str) -> PathBuf {
+        self.dir.join(fitting_name(&format!("{}@{}", percent(kind), percent(name)), extension))
     }
 
     /// Marks a run as in progress; `None` if the state directory is not writable. The caller must prevent
@@ -426,6 +430,20 @@ pub mod tests {
         assert_eq!(record.last.as_ref().unwrap().message, "said");
         assert_eq!((record.days.len(), record.days[0].ok, record.days[0].bad), (1, 1, 3));
         assert_eq!(records.list(), [record]);
+    }
+
+    #[test]
+    fn names_of_any_length_are_kept_apart_and_those_that_fit_keep_their_files() {
+        let state = tempfile::tempdir().unwrap();
+        let records = Records::open(state.path());
+        let names = [244, 245, 246, 2000].map(|length| "n".repeat(length));
+        for name in &names {
+            assert!(records.begin("drill", name, "host".into(), time(5)).is_some());
+            records.note("drill", name, attempt(10, Outcome::Ok)).unwrap();
+            assert_eq!(records.load("drill", name).unwrap().name, *name);
+        }
+        assert_eq!(records.list().len(), names.len());
+        assert!(state.path().join(format!("records/drill@{}.json", names[0])).exists());
     }
 
     #[test]

@@ -14,7 +14,7 @@ use crate::repo::choose::host_of;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::twins;
 use crate::sys::error::SysError;
-use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
+use crate::sys::file::{atomic_write, create_private_dir, fitting_name, read_bounded};
 
 const FILE_MAX_BYTES: u64 = 16 << 20;
 
@@ -105,7 +105,7 @@ impl Seen {
         create_private_dir(&dir)?;
         // These types can always be serialised.
         let bytes = serde_json::to_vec(self).unwrap_or_default();
-        atomic_write(&dir.join(format!("{}.json", percent(&self.repository))), &bytes)
+        atomic_write(&dir.join(fitting_name(&percent(&self.repository), "json")), &bytes)
     }
 
     /// All cached results. Damaged files are skipped.

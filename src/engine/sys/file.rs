@@ -64,6 +64,18 @@ pub fn sync_file_system(path: &Path) -> SysResult<()> {
         .map_err(|error| SysError::at("sync the file system of", path, error))
 }
 
+/// The file name `STEM.EXTENSION`. If that is too long for a file system, a hash replaces the stem's end.
+pub fn fitting_name(stem: &str, extension: &str) -> String {
+    const NAME_MAX_BYTES: usize = 255;
+    const KEPT_BYTES: usize = 100;
+    let whole = format!("{stem}.{extension}");
+    if whole.len() <= NAME_MAX_BYTES {
+        return whole;
+    }
+    let kept: String = stem.chars().take_while(char::is_ascii).take(KEPT_BYTES).collect();
+    format!("{kept}+{}.{extension}", blake3::hash(stem.as_bytes()).to_hex())
+}
+
 fn parent_of(path: &Path) -> &Path {
     match path.parent() {
         Some(parent) if !parent.as_os_str().is_empty() => parent,
