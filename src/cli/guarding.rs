@@ -16,7 +16,7 @@ pub struct TrustedArg {
     /// Trust snapshots whose key has been removed from the repository
     ///
     /// Without this, their devices, setuid and setgid bits and file capabilities are left out, and their
-    /// dumps are not loaded: a dump can run programs on this machine.
+    /// dumps, accounts, packages and services are refused: these can run programs on this machine.
     #[arg(long)]
     pub trusted: bool,
 }

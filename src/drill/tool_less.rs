@@ -36,6 +36,8 @@ pub fn rehearse(
     snapshot: &Snapshot,
     number: usize,
 ) -> Result<Rehearsal, DrillError> {
+    let deed = "restore.py restores its devices and setuid files as they are";
+    context.safeguards.admit_author(context.indexed, snapshot, deed).map_err(DrillError::Unfit)?;
     let mut rehearsal = of_nothing(snapshot);
     rehearsal.rpo_seconds = age(&rehearsal, context.clock.now());
     let (script, root) = (context.scratch.join("restore.py"), context.scratch.join(number.to_string()));

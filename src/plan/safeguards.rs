@@ -8,6 +8,7 @@ use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::restore::guard::Protected;
 use crate::restore::trust::{Consent, Trust};
+use crate::system::action::Stage;
 
 #[derive(Clone, Debug)]
 pub struct Safeguards {
@@ -20,6 +21,22 @@ impl Safeguards {
     /// The trust in `snapshot`, where a plan says nothing of it.
     pub fn trust<'a>(&self, indexed: &'a IndexedRepository, snapshot: &'a Snapshot) -> Trust<'a> {
         self.trust_files(indexed, snapshot, &Files::default())
+    }
+
+    /// Refuses, with the reason, a `deed` that gives the author of `snapshot` power over this machine, unless
+    /// the author is trusted.
+    pub fn admit_author(
+        &self,
+        indexed: &IndexedRepository,
+        snapshot: &Snapshot,
+        deed: &str,
+    ) -> Result<(), String> {
+        if !self.trust(indexed, snapshot).withheld().is_of_key() {
+            return Ok(());
+        }
+        let removed =
+            format!("the repository no longer has the key that signed snapshot {}", snapshot.id.short());
+        Err(format!("{removed}, and {deed}; --trusted allows that"))
     }
 
     /// The trust in `snapshot` for restoring `files`. What the plan says comes first.
@@ -35,5 +52,17 @@ impl Safeguards {
         let consent =
             Consent { privileges: answer(files.allow_setuid), devices: answer(files.allow_devices) };
         Trust::of(indexed.repository(), snapshot, consent)
+    }
+}
+
+/// What the actions of `stage` let the snapshot's author do, if they need trust. Dumps are judged by their
+/// loader.
+pub fn power_of(stage: Stage) -> Option<&'static str> {
+    match stage {
+        Stage::Users => Some("its author chose the accounts that the plan creates"),
+        Stage::Packages => Some("its author chose the packages that the plan installs"),
+        Stage::Services => Some("its author chose the services that the plan enables"),
+        Stage::Boot => Some("making it boot runs its programs"),
+        Stage::Disks | Stage::FileSystems | Stage::Files | Stage::Databases | Stage::Custom => None,
     }
 }

@@ -18,6 +18,7 @@ use crate::plan::files;
 use crate::plan::load::{Loaded, Loader};
 use crate::plan::predict::{Load, Observation, method_of};
 use crate::plan::probe::Probe;
+use crate::plan::safeguards::power_of;
 use crate::restore::error::RestoreError;
 use crate::restore::execute::execute;
 use crate::restore::guard::Guards;
@@ -80,6 +81,10 @@ impl Shared<'_> {
     }
 
     fn action(&self, step: &Step, action: &Action, in_doubt: bool) -> Result<Completion, StepError> {
+        if let Some(deed) = power_of(action.stage) {
+            let (context, snapshot) = (self.context, self.outside(Some(step)).snapshot()?);
+            context.safeguards.admit_author(context.indexed, &snapshot, deed).map_err(StepError::failed)?;
+        }
         let binds = matches!(action.operation, Operation::Attach(_));
         if (in_doubt || action.volatile || action.stage == Stage::Custom) && !binds {
             match &action.check {

@@ -10,6 +10,7 @@ use crate::plan::artefact::{Step, Work};
 use crate::plan::error::PlanError;
 use crate::plan::files;
 use crate::plan::load::Loader;
+use crate::plan::safeguards::power_of;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::visible;
 use crate::restore::guard::Refusal;
@@ -52,7 +53,12 @@ fn admit_steps<'a>(
                 let component = step.component.clone();
                 loader.admit(action).map_err(|error| PlanError::Component { component, why: error.why })?;
             }
-            Work::Action(_) | Work::Verify(_) => {}
+            Work::Action(action) => {
+                let Some(deed) = power_of(action.stage) else { continue };
+                let admitted = context.safeguards.admit_author(context.indexed, snapshot, deed);
+                admitted.map_err(|why| PlanError::Component { component: step.component.clone(), why })?;
+            }
+            Work::Verify(_) => {}
         }
     }
     Ok(())

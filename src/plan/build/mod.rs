@@ -30,7 +30,7 @@ use crate::plan::file::model::{Component, OnFailure, PlanFile, TargetKind, Words
 use crate::plan::files;
 use crate::plan::forecast::{Forecast, Lost};
 use crate::plan::predict::Observation;
-use crate::plan::safeguards::Safeguards;
+use crate::plan::safeguards::{Safeguards, power_of};
 use crate::repo::choose::name::{Filter, SnapshotName};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::{Snapshot, SnapshotError};
@@ -90,7 +90,9 @@ pub fn build(context: &Context<'_>) -> Result<Plan, PlanError> {
     place(&snapshots, &target, &mut steps, &mut parts);
     for name in &order {
         let component = &file.component[name];
-        let snapshot = &snapshots[&spec_of(file, component)];
+        // Actions that need trust name the snapshot that they were made from, which is judged when they run.
+        let needs_trust = machine::stage_of(&component.kind).and_then(power_of).is_some();
+        let snapshot = own.filter(|_| needs_trust).unwrap_or(&snapshots[&spec_of(file, component)]);
         let mut after: Vec<String> = graph::ends_of(&steps, sandbox::COMPONENT);
         after.extend(graph::awaited(&steps, &needs, name));
         let component_context =
