@@ -24,6 +24,7 @@ pub mod runs;
 pub mod schema;
 pub mod serve;
 pub mod services;
+pub mod shortfall;
 pub mod show;
 pub mod state;
 pub mod templates;

@@ -52,6 +52,9 @@ pub struct Header {
     pub tool: String,
 }
 
+/// The `by` of a step that went on because nobody answered. These words are stored data.
+pub const BY_TIME_OUT: &str = "time-out";
+
 /// The kind of answer that a question needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -196,7 +199,7 @@ impl StepEnd {
 pub enum RunEnd {
     /// All necessary steps succeeded.
     Done,
-    /// Finished, although some steps failed.
+    /// Finished, although some steps failed or were done only in part.
     DoneWithFailures,
     /// All finished steps were undone.
     RolledBack,

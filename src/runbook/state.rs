@@ -8,7 +8,10 @@ use serde_json::{Value, json};
 use crate::base::time::Timestamp;
 use crate::runbook::model::Action;
 use crate::runbook::read;
-use crate::runbook::record::{Answer, Ask, Entry, Header, OperatorAction, Record, RunEnd, Skip, StepEnd};
+use crate::runbook::record::{
+    Answer, Ask, BY_TIME_OUT, Entry, Header, OperatorAction, Record, RunEnd, Skip, StepEnd,
+};
+use crate::runbook::shortfall::Shortfall;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
@@ -117,6 +120,19 @@ impl RunState {
         let mut state = Self::begin(header.as_ref().clone(), first.time);
         rest.iter().for_each(|entry| state.apply(entry));
         Some(state)
+    }
+
+    pub fn has_failed_steps(&self) -> bool {
+        self.steps.values().any(|step| step.progress == Progress::Ended(StepEnd::Failed))
+    }
+
+    /// One sentence for each step that was done only in part.
+    pub fn missing(&self) -> Vec<String> {
+        let sentence = |path: &String| {
+            let why = self.steps.get(path)?.shortfall()?.missing()?;
+            Some(format!("step {path} fell short: {why}"))
+        };
+        self.order.iter().filter_map(sentence).collect()
     }
 
     /// The state of a run that has just begun.
@@ -307,6 +323,18 @@ impl StepState {
     /// Whether the step was skipped because a dependency failed.
     pub fn is_blocked(&self) -> bool {
         self.progress == Progress::Ended(StepEnd::Skipped) && self.skip == Some(Skip::Blocked)
+    }
+
+    /// Whether the step went on because nobody answered, and not on the word of a person of that name.
+    pub fn has_timed_out(&self) -> bool {
+        let mut answers = self.asked.iter().flat_map(|asked| &asked.answers);
+        self.by.as_deref() == Some(BY_TIME_OUT) && answers.all(|answer| answer.by != BY_TIME_OUT)
+    }
+
+    /// How the step fell short, if it counts as done.
+    pub fn shortfall(&self) -> Option<Shortfall> {
+        let is_done = self.progress == Progress::Ended(StepEnd::Done);
+        Shortfall::of(&self.kind, self.status.filter(|_| is_done), &self.output)
     }
 
     fn new(kind: &str, title: &str, phase: &str, time: Timestamp) -> Self {

@@ -30,7 +30,7 @@ use crate::runbook::order::order;
 use crate::runbook::read;
 use crate::runbook::record::{OperatorAction, Record, RunEnd, StepEnd};
 use crate::runbook::services::{Services, Watcher};
-use crate::runbook::state::{Progress, RunState};
+use crate::runbook::state::RunState;
 use crate::sys::file::remove_if_present;
 use crate::sys::journal::Journal;
 
@@ -137,9 +137,7 @@ impl Engine<'_> {
         }
         match flow {
             Flow::On => {
-                let failed = |state: &RunState| {
-                    state.steps.values().any(|step| step.progress == Progress::Ended(StepEnd::Failed))
-                };
+                let failed = |state: &RunState| state.has_failed_steps() || !state.missing().is_empty();
                 let end = if self.log.with(failed) { RunEnd::DoneWithFailures } else { RunEnd::Done };
                 self.log.write(Record::Finished { end, why: None, by: None })?;
                 Ok(Reached::End(end))

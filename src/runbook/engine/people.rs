@@ -11,7 +11,7 @@ use crate::runbook::engine::{Engine, Flow, INBOX_EVERY};
 use crate::runbook::error::RunbookError;
 use crate::runbook::expr::Template;
 use crate::runbook::model::{Action, Asking, Drill, EvidenceForm, OnTimeout, Step};
-use crate::runbook::record::{Answer, Ask, AskKind, Mode, OperatorAction, Record, StepEnd};
+use crate::runbook::record::{Answer, Ask, AskKind, BY_TIME_OUT, Mode, OperatorAction, Record, StepEnd};
 use crate::runbook::services::{Delivery, Message, OpenQuestion};
 use crate::runbook::state::{Asked, between};
 
@@ -128,12 +128,12 @@ impl Engine<'_> {
         Ok(Some(match &asking.on_timeout {
             OnTimeout::Fail => Done::failed_for_good(why),
             OnTimeout::Proceed => {
-                Done::Succeeded { output: Value::Null, status: None, by: Some("time-out".into()) }
+                Done::Succeeded { output: Value::Null, status: None, by: Some(BY_TIME_OUT.into()) }
             }
             OnTimeout::Choose(value) => Done::Succeeded {
                 output: Value::from(value.as_str()),
                 status: None,
-                by: Some("time-out".into()),
+                by: Some(BY_TIME_OUT.into()),
             },
         }))
     }

@@ -14,6 +14,7 @@ use crate::runbook::engine::{Engine, Flow, is_composite};
 use crate::runbook::error::RunbookError;
 use crate::runbook::model::{Action, Drill, OnFailure, Step};
 use crate::runbook::record::{Answer, Mode, OperatorAction, Record, Skip, StepEnd};
+use crate::runbook::shortfall::Shortfall;
 use crate::runbook::state::{Progress, StepState};
 
 /// How long to wait for a program that is still running after its run was interrupted.
@@ -107,7 +108,9 @@ impl Engine<'_> {
                 Done::Unfinished(flow) => return Ok(flow),
                 Done::Succeeded { output, status, by } => {
                     let unknown = output.get("not_told").filter(|_| matches!(step.action, Action::Notify(_)));
-                    let error = unknown.and_then(Value::as_str).map(str::to_owned);
+                    let missing =
+                        Shortfall::of(step.action.kind(), status, &output).and_then(Shortfall::missing);
+                    let error = unknown.and_then(Value::as_str).map(str::to_owned).or(missing);
                     let (step, end) = (path.to_owned(), StepEnd::Done);
                     self.log.write(Record::Ended { step, end, output, status, error, by, skip: None })?;
                     return Ok(Flow::On);

@@ -175,16 +175,6 @@ fn step_report(path: &str, step: &StepState, now: Timestamp) -> StepReport {
     }
 }
 
-/// If a completed step's exit status shows only partial success, returns the reason.
-fn shortfall(step: &StepState) -> Option<String> {
-    let by_lifeboat =
-        ["backup", "restore", "rescue", "drill", "database", "plan"].contains(&step.kind.as_str());
-    let status = step.status.filter(|status| by_lifeboat && *status != 0)?;
-    let kind = ErrorKind::ALL.into_iter().find(|kind| i64::from(kind.exit_status()) == status)?;
-    let summary = step.output.get("summary").and_then(|text| text.as_str());
-    Some(summary.unwrap_or(kind.meaning()).to_owned())
-}
-
 /// Whether skipping the step left work undone, unlike a branch that `when` did not take.
 fn is_omitted(step: &StepState) -> bool {
     let restores = ["restore", "rescue", "database", "plan"].contains(&step.kind.as_str());
@@ -246,8 +236,8 @@ fn gaps(read: &Read, rto: Option<Duration>, recovered: Option<Duration>) -> Vec<
             Progress::Ended(StepEnd::Skipped) if is_omitted(step) => {
                 gaps.push(format!("step {path} was skipped{why}"));
             }
-            Progress::Ended(StepEnd::Done) if shortfall(step).is_some() => {
-                gaps.push(format!("step {path} fell short: {}", shortfall(step).unwrap_or_default()));
+            Progress::Ended(StepEnd::Done) if step.shortfall().is_some() => {
+                gaps.extend(step.shortfall().map(|short| format!("step {path} fell short: {}", short.why)));
             }
             Progress::Ended(StepEnd::Done) if is_dry_run(state, step) => gaps.push(format!(
                 "step {path} loaded nothing, because this is a drill; `lifeboat drill` tests the dump"
@@ -264,7 +254,7 @@ fn gaps(read: &Read, rto: Option<Duration>, recovered: Option<Duration>) -> Vec<
         if let Some(why) = step.output.get("not_told").and_then(|why| why.as_str()) {
             gaps.push(format!("step {path} did not reach everybody: {why}"));
         }
-        if step.by.as_deref() == Some("time-out") {
+        if step.has_timed_out() {
             gaps.push(format!("step {path} continued although nobody answered"));
         }
     }

@@ -119,6 +119,7 @@ pub fn over(context: &Context, activity: &Activity, state: &RunState, end: RunEn
     if !failed.is_empty() {
         text.push_str(&format!("Failed: {}\n", failed.join(", ")));
     }
+    text.extend(state.missing().into_iter().map(|missing| missing + "\n"));
     text.push_str(&format!("Type: lifeboat runbook report {}", state.header.run));
     let activity = Activity {
         says: Some(format!("is over: {}", end.as_str())),

@@ -276,6 +276,7 @@ fn conclude(context: &Context, state: &RunState, reached: Reached) -> CommandRes
     let say = |text: &str| context.output.note(&escape::lines(text));
     let outcome = match reached {
         Reached::End(RunEnd::Done) => Outcome::Done,
+        Reached::End(RunEnd::DoneWithFailures) if failed.is_empty() => Outcome::Told(ErrorKind::Partial),
         Reached::End(_) => Outcome::Told(ErrorKind::Failed),
         Reached::Halt => Outcome::Told(ErrorKind::Failed),
         Reached::People => Outcome::Told(ErrorKind::Waiting),
@@ -283,6 +284,7 @@ fn conclude(context: &Context, state: &RunState, reached: Reached) -> CommandRes
     };
     match reached {
         Reached::End(end) => {
+            state.missing().iter().for_each(|missing| context.output.warn(&escape::lines(missing)));
             say(&format!("run {run} has ended: {}; see `lifeboat runbook report {run}`", end.as_str()))
         }
         Reached::Halt => {
