@@ -77,12 +77,38 @@ pub struct Failure {
     remedy: Option<Box<Remedy>>,
     /// True if standard output was a closed pipe; such a failure is not reported.
     pub is_broken_pipe: bool,
+    /// True if the message begins with the job that failed.
+    names_job: bool,
+    /// True if nothing at all is where a repository was expected, so that the message advises making one.
+    pub is_vacant: bool,
 }
 
 impl Failure {
     /// A failure that the command line itself detected.
     pub fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), hint: None, remedy: None, is_broken_pipe: false }
+        Self {
+            kind,
+            message: message.into(),
+            hint: None,
+            remedy: None,
+            is_broken_pipe: false,
+            names_job: false,
+            is_vacant: false,
+        }
+    }
+
+    /// A failure of the job `name`; `what` continues the sentence "job NAME".
+    pub fn of_job(kind: ErrorKind, name: &str, what: &str) -> Self {
+        Self { names_job: true, ..Self::new(kind, format!("job {name} {what}")) }
+    }
+
+    /// Makes the message begin with the job `name`.
+    pub fn in_job(self, name: &str) -> Self {
+        if self.names_job { self } else { Self { names_job: true, ..self.context(format!("job {name}")) } }
+    }
+
+    pub fn vacant_if(self, is_vacant: bool) -> Self {
+        Self { is_vacant, ..self }
     }
 
     /// A mistake in the command line or the configuration.

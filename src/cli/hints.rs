@@ -72,15 +72,32 @@ macro_rules! by_value {
 }
 
 without_hint! {
-    CertificateError, CheckError, ConfigError, CryptoError, DecisionError, EpochError,
+    CertificateError, CheckError, CryptoError, DecisionError, EpochError,
     EvidenceError, FilterError, HttpError, JournalError, KeyError, LockError, ModelError, NotifyError,
-    PinError, ReadError, RebuildError, RevokeError, SessionError, SlotError, SnapshotError, StoreError,
+    PinError, ReadError, RebuildError, RevokeError, SessionError, SlotError, SnapshotError,
     SysError, lock::LockError,
 }
 
 by_value! {
     OpenError, PlanError, RemakeError, RunbookError, BrowseError, BackupError, RestoreError, SourceError,
-    SettingsError, CollectError,
+    SettingsError, CollectError, ConfigError, StoreError,
+}
+
+impl From<&ConfigError> for Failure {
+    fn from(error: &ConfigError) -> Self {
+        let is_vacant = match error {
+            ConfigError::NoRepository { .. } | ConfigError::NoStore { .. } => true,
+            ConfigError::Store { source } => Failure::from(&**source).is_vacant,
+            _ => false,
+        };
+        Failure::of(error.kind(), error).vacant_if(is_vacant)
+    }
+}
+
+impl From<&StoreError> for Failure {
+    fn from(error: &StoreError) -> Self {
+        Failure::of(error.kind(), error).vacant_if(matches!(error, StoreError::NoStore { .. }))
+    }
 }
 
 impl From<&CollectError> for Failure {
@@ -105,6 +122,8 @@ impl From<&OpenError> for Failure {
             OpenError::Config(ConfigError::Fingerprint { .. }) => {
                 failure.hint("compare with what `lifeboat init` showed, and correct the configuration")
             }
+            OpenError::Config(error) => failure.vacant_if(Failure::from(error).is_vacant),
+            OpenError::Store(error) => failure.vacant_if(Failure::from(error).is_vacant),
             OpenError::Slot(SlotError::NoIdentity { .. }) => {
                 failure.hint("name a key with --identity, --passphrase-file or LIFEBOAT_PASSPHRASE")
             }

@@ -82,9 +82,10 @@ pub fn begin<'r>(
     let thawed = frozen.map(Frozen::thaw).transpose().map_err(|error| freezing(&error))?;
     let made = made.map_err(failed)?;
     if thawed.is_some_and(|thawed| !thawed.in_time) {
-        return Err(Failure::new(
+        return Err(Failure::of_job(
             ErrorKind::Failed,
-            format!("job {name} was thawed at its deadline, before the snapshot was made"),
+            name,
+            "was thawed at its deadline, before the snapshot was made",
         )
         .hint("make `deadline` longer, or find out why the snapshot takes so long; nothing was backed up"));
     }

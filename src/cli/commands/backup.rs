@@ -269,9 +269,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             Ok(_) => {}
             Err(failure) if several && failure.kind() != ErrorKind::Interrupted => {
                 // The other jobs still run.
-                let name = format!("job {}", job.map_or("", |(name, _)| name));
-                let is_named = failure.message().starts_with(&name);
-                let failure = if is_named { failure } else { failure.context(name) };
+                let failure = failure.in_job(job.map_or("", |(name, _)| name));
                 context.output.failure(&failure);
                 failures.push(failure);
             }
@@ -340,7 +338,7 @@ fn lock_job(context: &Context, name: &str) -> Result<Lock, Failure> {
     let file = blake3::hash(name.as_bytes()).to_hex()[..32].to_owned();
     Lock::acquire(&directory.join(format!("{file}.lock"))).map_err(|error| match error {
         LockError::Busy { pid, .. } => {
-            Failure::new(ErrorKind::Busy, format!("job {name} is already running ({})", holder(pid)))
+            Failure::of_job(ErrorKind::Busy, name, &format!("is already running ({})", holder(pid)))
         }
         error => error.into(),
     })

@@ -76,6 +76,10 @@ pub struct Args {
     /// Has no effect
     #[arg(long, hide = true)]
     pub allow_unsafe_store: bool,
+
+    /// Do not name the next command; `setup` runs it itself
+    #[arg(long, hide = true)]
+    pub no_next: bool,
 }
 
 /// Refuses an invalid URL, or a directory that holds anything but the remains of an interrupted `init`.
@@ -198,14 +202,15 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         let slots: Vec<String> = recipients.iter().map(SlotRecipient::describe).collect();
         // Prefer the repository's name: the URL of one replica would bypass the others.
         let next = choice.name.as_ref().unwrap_or(&choice.url);
+        let next = format!("Next: lifeboat backup PATH --repo {}\n", escape::shell(next));
         context.output.text(&format!(
             "made a repository at {}\nid           {}\nfingerprint  {fingerprint}\nopens with   \
              {}\n\nKeep the key or passphrase where it survives a disaster: without it, nothing can be \
-             restored.\nNext: lifeboat backup PATH --repo {}\n",
+             restored.\n{}",
             escape::text(&repository.client().location()),
             repository.id(),
             escape::lines(&slots.join("\n             ")),
-            escape::shell(next),
+            if args.no_next { "" } else { next.as_str() },
         ))?;
     }
     Ok(Outcome::Done)

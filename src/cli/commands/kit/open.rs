@@ -105,7 +105,7 @@ pub fn at_one_of<T>(
         }
     }
     // Drop the usual advice to create a repository: it does not help someone who has lost a machine.
-    if last.kind() == ErrorKind::NoRepository && last.message().contains("`lifeboat init`") {
+    if last.is_vacant {
         last = Failure::new(last.kind(), format!("there is no repository at {}", manifest.urls.join(", ")));
     }
     if last.kind() == ErrorKind::NoRepository {

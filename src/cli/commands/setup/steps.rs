@@ -217,12 +217,13 @@ impl Step {
     }
 }
 
-/// Runs `init` and shows its output, minus the "Next:" hint.
-fn init(words: Vec<OsString>, context: &Context) -> Result<(), Failure> {
+/// Runs `init` and shows its output.
+fn init(mut words: Vec<OsString>, context: &Context) -> Result<(), Failure> {
     announce(&words, context);
+    words.push("--no-next".into());
     let finished = compare::done(call(words, Input::Nothing, false, context)?, "init")?;
     let printed = finished.text() + &finished.stderr_tail;
-    printed.lines().filter(|line| !line.starts_with("Next: ")).for_each(|line| context.output.note(line));
+    printed.lines().for_each(|line| context.output.note(line));
     Ok(())
 }
 
