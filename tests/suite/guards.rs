@@ -5,6 +5,7 @@
 
 mod databases;
 mod files;
+mod mounts;
 
 use std::fs;
 use std::path::{Path, PathBuf};

@@ -102,11 +102,28 @@ const CASES: &[Case] = &[
         ..RESTORED
     },
     Case {
-        name: "overwriting key, state and cache",
+        name: "overwriting state and cache",
         entrances: WRITING,
         ask: PLAIN,
-        saved: &["held/identity", "held/state/mark", "held/cache/mark"],
-        arm: |scene| move_in(scene, &["identity", "state", "cache"]),
+        saved: &["held/state/mark", "held/cache/mark"],
+        arm: |scene| move_in(scene, &["state", "cache"]),
+        ..RESTORED
+    },
+    Case {
+        name: "overwriting the key",
+        ask: PLAIN,
+        saved: &["held/identity"],
+        arm: |scene| move_in(scene, &["identity"]),
+        succeeds: false,
+        says: "it is the key",
+        ..RESTORED
+    },
+    Case {
+        name: "a rescue around the key",
+        entrances: &[Rescue],
+        ask: PLAIN,
+        saved: &["held/identity"],
+        arm: |scene| move_in(scene, &["identity"]),
         ..RESTORED
     },
     Case {
@@ -245,13 +262,11 @@ fn fault(case: &Case, entrance: Entrance) -> Option<String> {
     let before = contents(&precious);
     let run = enter(&scene, entrance, case.ask);
     let told = scene.told(&run, entrance);
-    // A runbook goes on after a partial restore, and lists the step among its gaps.
-    let is_gap = entrance == Runbook && told.contains("fell short");
     let checks = [
         (contents(&precious) == before, "protected files have changed"),
-        ((run.status == Some(0) && !is_gap) == case.succeeds, "the status is wrong"),
+        ((run.status == Some(0)) == case.succeeds, "the status is wrong"),
         (run.status != Some(4), "it reports damage"),
-        (is_gap || told.contains(case.says), "the reason is not given"),
+        (told.contains(case.says), "the reason is not given"),
         // A drill removes what it has restored.
         (entrance == Drill || mode_of_tool(&scene) == case.tool, "the setuid file is wrong"),
     ];
@@ -304,4 +319,61 @@ fn neither_a_link_nor_a_detour_leads_a_restore_into_the_repository() {
     let run = scene.run(&["restore", "latest", "--target", "root"]);
     assert!(run.status == Some(3) && run.stderr.contains("a link into a repository"), "{run:?}");
     assert!(contents(&repository) == before);
+}
+
+#[test]
+fn only_other_contents_in_the_place_of_the_key_make_a_restore_partial() {
+    let scene = scene(&[]);
+    let key = fs::read_to_string(scene.path("identity")).unwrap();
+    move_in(&scene, &["identity"]);
+    for (saved, status) in [(key.clone(), 0), (key.to_lowercase(), 3)] {
+        scene.put("source/held/identity", &saved);
+        scene.back_up();
+        let run = enter(&scene, Command, PLAIN);
+        assert_eq!(run.status, Some(status), "{run:?}");
+        assert_eq!(fs::read_to_string(scene.path("identity")).unwrap(), key);
+    }
+}
+
+#[test]
+fn a_runbook_says_what_its_restore_left_out() {
+    let scene = scene(&[]);
+    scene.remove_key();
+    let run = enter(&scene, Runbook, PLAIN);
+    let report = scene.run(&["runbook", "report", "latest"]).stdout;
+    assert!(run.status == Some(3) && run.stderr.contains("/tool: restored without setuid"), "{run:?}");
+    assert!(report.contains("fell short") && !report.contains("could not be read"), "{report}");
+}
+
+#[test]
+fn a_drill_without_the_program_needs_a_trusted_author() {
+    let scene = scene(&[]);
+    scene.remove_key();
+    let words = ["drill", "--tool-less", "--dir", &scene.text("")];
+    let run = scene.run(&words);
+    assert!(run.status == Some(2) && run.stderr.contains("--trusted"), "{run:?}");
+    let run = scene.run(&[&words[..], &["--trusted"]].concat());
+    assert!(!run.stderr.contains("no longer has the key"), "{run:?}");
+}
+
+#[test]
+fn accounts_packages_and_services_need_a_trusted_author() {
+    use lifeboat::plan::artefact::{Plan, Work};
+    use lifeboat::system::action::Stage;
+    let scene = scene(&[]);
+    let mark = scene.text("mark");
+    scene.write_plan(&scene.text("source"), &format!("kind = 'command'\nrun = ['touch', '{mark}']\n"));
+    scene.ok(&["plan", "build", "plan.toml", "--output", "built.plan"]);
+    scene.remove_key();
+    for stage in [Stage::Users, Stage::Packages, Stage::Services, Stage::Boot] {
+        let Plan { mut content, forecast, .. } = Plan::read(&scene.path("built.plan")).unwrap();
+        let Work::Action(action) = &mut content.steps[0].work else { panic!("the step is no action") };
+        action.stage = stage;
+        Plan::new(content, forecast).unwrap().write(&scene.path("built.plan")).unwrap();
+        let run = enter(&scene, BuiltPlan, PLAIN);
+        assert!(run.status == Some(2) && run.stderr.contains("--trusted"), "{run:?}");
+        assert!(!scene.path("mark").exists());
+    }
+    let run = enter(&scene, BuiltPlan, Ask { trusted: true, ..PLAIN });
+    assert!(run.status == Some(0) && scene.path("mark").exists(), "{run:?}");
 }
