@@ -49,6 +49,10 @@ complete -c lifeboat -n "__fish_lifeboat_needs_command" -s V -l version -d 'Prin
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "setup" -d 'Set this machine up: key, repository, configuration, schedule, kit, a first backup and restore'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "init" -d 'Create a repository'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "backup" -d 'Take a snapshot of files, or of a program\'s output'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "schedule" -d 'Run backups, checks and drills automatically'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "config" -d 'Check the configuration file, and store a copy in the repository'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "key" -d 'Manage the keys that open the repository'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "kit" -d 'Make a recovery kit for starting on an empty machine, and test it'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "snapshots" -d 'List snapshots'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "ls" -d 'List the contents of a snapshot'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "cat" -d 'Print files from a snapshot'
@@ -56,39 +60,35 @@ complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "dump" -d 'Write a
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "find" -d 'Find files by name in snapshots'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "diff" -d 'Compare two snapshots, or a snapshot and the live tree'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "stats" -d 'Show size and savings'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "system" -d 'Examine a machine: disks, boot loader, packages, services, accounts'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "restore" -d 'Restore files'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "rescue" -d 'Rescue lost hosts: restore all of their jobs, and compare them'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "database" -d 'List the database dumps of a snapshot, and load them'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "bootstrap" -d 'Start on an empty machine: restore configuration, runbooks and plans'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "plan" -d 'Plan restores: build, review and apply them step by step'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "runbook" -d 'Run a recovery step by step, with approvals and a journal'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "status" -d 'Show whether everything is backed up, checked and drilled as it should be'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "check" -d 'Look for damage in the repository'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "drill" -d 'Rehearse recoveries, and prove that they work'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "ci" -d 'Rehearse restores in a CI system'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "watch" -d 'Raise an alarm when an objective is missed'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "monitor" -d 'Report the state of all backups to Prometheus, Nagios or Zabbix'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "notify" -d 'Send notifications, and see who acknowledged them'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "forget" -d 'Forget snapshots by a policy, or by name'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "protect" -d 'Protect snapshots from being forgotten'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "undelete" -d 'Bring forgotten snapshots back'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "prune" -d 'Free space by deleting data that no snapshot needs'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "repair" -d 'Repair what is damaged or missing, as far as the rest of the repository has it'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "repair" -d 'Repair all that can be repaired without loss, and name the next step'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "recover" -d 'Undo deletions and overwrites in a repository whose bucket keeps versions'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "copy" -d 'Copy snapshots into another repository'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "rewrite" -d 'Remove files from old snapshots, or change their tags'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "key" -d 'Manage the keys that open the repository'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "store" -d 'Test a repository\'s store, and print the rights that a role needs there'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "replica" -d 'Manage the replicas of a repository on several stores'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "lock" -d 'Keep the objects that snapshots need locked (S3 Object Lock), and report those that are not'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "recover" -d 'Recover objects that were deleted or overwritten since a given time'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "bootstrap" -d 'Start on an empty machine: restore configuration, runbooks and plans'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "kit" -d 'Make a recovery kit for starting on an empty machine, and test it'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "notify" -d 'Send notifications, and see who acknowledged them'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "watch" -d 'Raise an alarm when an objective is missed'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "status" -d 'Show whether everything is backed up, checked and drilled as it should be'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "monitor" -d 'Report the state of all backups to Prometheus, Nagios or Zabbix'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "runbook" -d 'Run a recovery step by step, with approvals and a journal'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "system" -d 'Examine a machine: disks, boot loader, packages, services, accounts'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "config" -d 'Check the configuration file, and store a copy in the repository'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "plan" -d 'Plan restores: build, review and apply them step by step'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "drill" -d 'Rehearse recoveries, and prove that they work'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "rescue" -d 'Rescue lost hosts: restore all of their jobs, and compare them'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "schedule" -d 'Run backups, checks and drills automatically'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "ci" -d 'Rehearse restores in a CI system'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "help" -d 'Show the help of a command, or the options that every command has'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "completions" -d 'Print a shell\'s completions'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "man" -d 'Print a manual page, or write all of them'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "store" -d 'Test a repository\'s store, and print a bucket\'s policies and lifecycle rules'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "demo" -d 'Try Lifeboat out in a temporary directory'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "help" -d 'Show the help of a command, or the options that every command has'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "man" -d 'Print a manual page, or write all of them'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "completions" -d 'Print a shell\'s completions'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "version" -d 'Print the version and the formats it reads'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l tell -d 'Who is notified of failures: a mail address, the URL of a webhook, or `nobody`' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l mail-server -d 'The mail server for --tell, as HOST or HOST:PORT' -r
@@ -145,6 +145,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l color -d 'Whe
 always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l passphrase -d 'Let a passphrase open it, in addition to the recipients'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l allow-unsafe-store -d 'Has no effect'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -s v -l verbose -d 'More detail; repeat for more'
@@ -197,6 +198,498 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -s q -l quiet 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -f -a "install" -d 'Run the scheduled jobs automatically, by systemd timers or cron'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -f -a "print" -d 'Show the systemd units or cron lines, and write nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -f -a "remove" -d 'End scheduled runs, and remove their files'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -f -a "list" -d 'List the scheduled runs with their times, and whether they are installed as configured'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -f -a "run" -d 'Run a task of `schedule list` like its timer does, unless it should be postponed'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l with -d 'Use systemd or cron (default: systemd if it is running)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l dir -d 'Write the files to this directory, and start or stop nothing' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l with -d 'Use systemd or cron (default: systemd if it is running)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l dir -d 'Write the files to this directory, and start or stop nothing' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l with -d 'Use systemd or cron (default: systemd if it is running)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l dir -d 'Write the files to this directory, and start or stop nothing' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l with -d 'Use systemd or cron (default: systemd if it is running)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l dir -d 'Write the files to this directory, and start or stop nothing' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -f -a "check" -d 'List every mistake in the configuration, with its line'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -f -a "publish" -d 'Keep the configuration in the repository, for `lifeboat bootstrap`'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "list" -d 'List key slots: name, role, label, and what opens them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "add" -d 'Let one more key or passphrase open the repository'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "remove" -d 'Remove a key: it no longer opens the repository, and its future snapshots are invalid'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "rotate" -d 'Give the repository new keys for everything that is stored from now on'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "passwd" -d 'Change a passphrase'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "export" -d 'Write the repository\'s own private keys to a file, for recovery with stock tools'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "trust" -d 'Accept a repository by its fingerprint'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l role -d 'The rights of the new key' -r -f -a "writer\t'Adds snapshots; cannot read old data or delete anything'
+maintainer\t'Sees names and structure, collects garbage; cannot read contents'
+restorer\t'Reads everything, manages keys'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l host -d 'The host that a writer\'s key is for; its signing key is created and enrolled' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l label -d 'A remark, shown by `key list`' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l group -d 'Reuse data stored by other keys of this group; keys outside it store the data again until it was verified' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l recipient -d 'An age or ssh public key, or a file with one per line; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l new-passphrase-file -d 'Read the new passphrase from the first line of a file' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l new-passphrase-command -d 'Read the new passphrase from the first line that a command prints' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l new-passphrase -d 'Ask for the new passphrase on the terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l not-stolen -d 'Only remove the slot: the key was replaced, and everything that it signed and stored remains valid'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l new-passphrase-file -d 'Read the new passphrase from the first line of a file' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l new-passphrase-command -d 'Read the new passphrase from the first line that a command prints' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l new-passphrase -d 'Ask for the new passphrase on the terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s o -l output -d 'The file to write, readable by its owner only; it must not exist. `-` is standard output' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -f -a "create" -d 'Make a kit: this program, the repository\'s address, the configuration, and a key'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -f -a "open" -d 'Start from a kit: open the repository, restore the configuration, and show what to type next'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -f -a "test" -d 'Prove that a kit is sufficient: open it in an empty environment, and read a file of each job'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s o -l output -d 'The archive (default: lifeboat-kit-HOST.tar, here; with -NAME for a repository besides the default)' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l shares -d 'Print N shares of a new key, any M of which open the repository; each on its own sheet' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase-file -d 'Read the new passphrase from the first line of a file' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase-command -d 'Read the new passphrase from the first line that a command prints' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l print -d 'Write a page beside it, for printing and keeping where a disaster cannot reach it'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l key-inside -d 'Put a new key into the archive: whoever has the archive can read every backup'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase -d 'Ask for the new passphrase on the terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l shares-file -d 'Read the shares from a file, instead of asking' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l host -d 'The lost host, if it is not the one that made the kit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l force -d 'Replace existing files that differ'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l shares-file -d 'Read the shares from a file, instead of asking' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l host -d 'Only snapshots of this host; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l job -d 'Only snapshots of this job; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
@@ -390,13 +883,146 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -s q -l quiet -
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -f -a "capture" -d 'Capture the machine\'s state without a backup'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -f -a "show" -d 'Show a machine\'s state'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -f -a "diff" -d 'Compare two states, and show what the differences mean for a restore'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s o -l output -d 'Write to this file; or to this new or empty directory, with the captured files (end it with /)' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l root -d 'Capture the system below this directory instead of the running one' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l timeout -d 'Time limit for each part, such as 30s (default: two minutes)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l with-luks-headers -d 'Include LUKS headers (needs an --output directory and --with-secrets)'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l with-secrets -d 'Include password hashes, containers\' variables and files that hold secrets'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l host -d 'Only snapshots of this host; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l job -d 'Only snapshots of this job; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s s -l section -d 'Show only this section; may be given several times' -r -f -a "host\t'Names, operating system, hardware'
+boot\t'Firmware, boot loaders, kernels'
+storage\t'Disks and their contents, mounts, fstab'
+packages\t'Packages, repositories, keys'
+services\t'Units and timers'
+schedules\t'Crontabs'
+accounts\t'Users and groups'
+settings\t'Locale, kernel parameters and modules, access control'
+network\t'Interfaces, routes, names, firewall'
+containers\t'Containers, images, volumes'
+collectors\t'Results of the capture itself'
+files\t'Files that are kept with the state'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l format -d 'The format' -r -f -a "text\t'Tables and trees'
+html\t'A self-contained HTML page'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l host -d 'Only snapshots of this host; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l job -d 'Only snapshots of this job; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s s -l section -d 'Compare only this section; may be given several times' -r -f -a "host\t'Names, operating system, hardware'
+boot\t'Firmware, boot loaders, kernels'
+storage\t'Disks and their contents, mounts, fstab'
+packages\t'Packages, repositories, keys'
+services\t'Units and timers'
+schedules\t'Crontabs'
+accounts\t'Users and groups'
+settings\t'Locale, kernel parameters and modules, access control'
+network\t'Interfaces, routes, names, firewall'
+containers\t'Containers, images, volumes'
+collectors\t'Results of the capture itself'
+files\t'Files that are kept with the state'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l severity -d 'Leave out less severe differences' -r -f -a "info\t'Any difference'
+minor\t'Works slightly differently'
+major\t'A service or connection works differently'
+critical\t'May not start, or needs other disks'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l format -d 'The format' -r -f -a "text\t'Tables and trees'
+html\t'A self-contained HTML page'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l exit-code -d 'End with exit status 5 if any listed difference exists'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l host -d 'Only snapshots of this host; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l job -d 'Only snapshots of this job; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s t -l target -d 'Write below this directory, which is created if necessary' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l overwrite -d 'How to treat files that already exist' -r -f -a "never\t'Keep them'
-if-changed\t'Replace them unless they are the same: by size and modification time, and by their contents if they were touched since the backup'
+if-changed\t'Replace them unless they are the same: files that are not known to be the ones that were saved or restored are compared by their contents'
 by-time\t'Replace them unless size and modification time are the same; faster, but misses changes that kept both'
 always\t'Compare their contents, and write the differences'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s I -l include -d 'Only entries that match this pattern; may be given several times' -r
@@ -435,12 +1061,41 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l numeric-ow
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l no-xattrs -d 'Restore no extended attributes, which include ACLs'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l untrusted -d 'Leave out devices, setuid and setgid bits and file capabilities'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l trusted -d 'Restore them even if the key that signed the snapshot has been removed from the repository'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l allow-devices -d 'As --trusted, for devices only'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l allow-setuid -d 'As --trusted, for setuid and setgid bits and file capabilities only'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l no-wait -d 'Request cold packs and end with exit status 13; run the same command later to restore'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s t -l target -d 'Restore below this directory, with a separate one for each of several hosts; `/` is this system' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l before -d 'Take the newest snapshots until this time, such as the last hour before an attack' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l confirm -d 'Confirm in advance that this machine may be changed, by its name' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s n -l dry-run -d 'Show the plan, and restore nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l restart -d 'Start over instead of continuing an interrupted rescue'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l trusted -d 'Trust snapshots whose key has been removed from the repository'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
@@ -518,750 +1173,13 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_s
 always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l replace -d 'Replace existing data'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l trusted -d 'Trust snapshots whose key has been removed from the repository'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -s n -l dry-run -d 'Show the commands without running them'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l read-data-subset -d 'Read only a part of the packs: n/m, or a percentage chosen at random each time' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l max-age -d 'Read only packs that were last read longer ago than this, such as 30d, or never' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l max-time -d 'Stop starting to read packs after this time, such as 1h; the next run continues with the others' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l shard -d 'Only read the i-th of n parts of the packs, counted from 1, and leave the rest to --merge' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l accept -d 'Accept the present damage of this object, named as in the output, for every host and all later checks; `none` withdraws everything accepted' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l read-data -d 'Read every pack, and verify every chunk in it'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l replicas -d 'Compare the replicas as well: listings and sizes, and with --read-data the contents of all copies'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l merge -d 'Read no packs, but make sure that others have read all of them within --max-age'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l host -d 'Apply the policy to this host\'s snapshots only; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l simulate -d 'Show which snapshots would be left after this time if backups continue, and forget nothing' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-last -d 'Keep this many of the newest' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-within -d 'Keep all that are younger than this, such as 14d or 1y6mo' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-hourly -d 'Keep the newest of each of N hours, or of each hour within an interval such as 2d' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-daily -d 'Keep the newest of each of N days, or of each day within an interval; days without a snapshot do not count' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-weekly -d 'Keep the newest of each of N weeks, which begin on Monday, or of each week within an interval' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-monthly -d 'Keep the newest of each of N months, or of each month within an interval' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-quarterly -d 'Keep the newest of each of N quarters, or of each quarter within an interval' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-yearly -d 'Keep the newest of each of N years, or of each year within an interval' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-tag -d 'Keep all with this tag, or with any of several tags' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l time-zone -d 'Use the days of this time zone, such as Europe/Berlin, instead of this machine\'s' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l max-forget -d 'Forget at most this share of a job\'s snapshots at once, the youngest first; 25% if not given' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l force -d 'Apply the policy to jobs that are overdue, and to the last snapshots before a source shrank, too'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s n -l dry-run -d 'Show what would be forgotten, and forget nothing'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l prune -d 'Free the space afterwards, as `lifeboat prune` does'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l until -d 'Protect them only until the end of this day, or until this time' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l release -d 'End their protection'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l max-time -d 'Stop after this time, such as 2h; the next run continues' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l max-unused -d 'Rewrite wasteful packs until at most this share of the repository is unneeded data' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l max-repack -d 'Rewrite at most this much in one run, such as 50G; without --max-unused, 5% may stay unused' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l patience -d 'Do not wait for backups that began longer ago than this' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s n -l dry-run -d 'Show what would be freed, and delete nothing'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l delete-only -d 'Only delete, and leave the index to the next run: for a full store'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l take-over -d 'Take over from the machine that has pruned so far'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l delete-revoked -d 'Also delete snapshots that appeared after their key was removed'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s n -l dry-run -d 'Show what would be done, and change nothing'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l snapshots -d 'Give up lost data: replace each damaged snapshot with what is left of it'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l epochs -d 'Replace a record of `prune` and `key remove` that has no intact copy'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l to -d 'The repository to copy to: a directory, s3://BUCKET/PREFIX, or a name from the configuration' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l host -d 'Only snapshots of this host; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l job -d 'Only snapshots of this job; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l other-identity -d 'Open the other repository with this age identity file or ssh key; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l other-passphrase-file -d 'Read the other repository\'s passphrase from the first line of a file' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l other-passphrase-command -d 'Take the other repository\'s passphrase from the first line a command prints' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l only-newer -d 'Only snapshots that are newer than the newest copy of the same job and host'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s n -l dry-run -d 'Show what would be copied, and copy nothing'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s e -l exclude -d 'Remove files and directories that match this pattern; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l tag -d 'Add this tag; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l untag -d 'Remove this tag; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l all -d 'All snapshots'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s n -l dry-run -d 'Show what would change, and change nothing'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "list" -d 'List key slots: name, role, label, and what opens them'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "add" -d 'Let one more key or passphrase open the repository'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "remove" -d 'Remove a key: it no longer opens the repository, and its future snapshots are invalid'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "rotate" -d 'Give the repository new keys for everything that is stored from now on'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "passwd" -d 'Change a passphrase'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "export" -d 'Write the repository\'s own private keys to a file, for recovery with stock tools'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -f -a "trust" -d 'Accept a repository by its fingerprint'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l role -d 'The rights of the new key' -r -f -a "writer\t'Adds snapshots; cannot read old data or delete anything'
-maintainer\t'Sees names and structure, collects garbage; cannot read contents'
-restorer\t'Reads everything, manages keys'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l host -d 'The host that a writer\'s key is for; its signing key is created and enrolled' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l label -d 'A remark, shown by `key list`' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l group -d 'Reuse data stored by other keys of this group; keys outside it store the data again until it was verified' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l recipient -d 'An age or ssh public key, or a file with one per line; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l new-passphrase-file -d 'Read the new passphrase from the first line of a file' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l new-passphrase-command -d 'Read the new passphrase from the first line that a command prints' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l new-passphrase -d 'Ask for the new passphrase on the terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l not-stolen -d 'Only remove the slot: the key was replaced, and everything that it signed and stored remains valid'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l new-passphrase-file -d 'Read the new passphrase from the first line of a file' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l new-passphrase-command -d 'Read the new passphrase from the first line that a command prints' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l new-passphrase -d 'Ask for the new passphrase on the terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s o -l output -d 'The file to write, readable by its owner only; it must not exist. `-` is standard output' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -f -a "probe" -d 'Test whether a store is safe for a repository'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy" -f -a "policy" -d 'Print the IAM policy that a role needs'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l role -d 'The role' -r -f -a "writer\t'Adds snapshots; cannot read old data or delete anything'
-maintainer\t'Sees names and structure, collects garbage; cannot read contents'
-restorer\t'Reads everything, manages keys'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l host -d 'The host of a writer\'s key: it writes its own snapshots only, and reads its own key slot' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l bucket -d 'The bucket, instead of a URL' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l prefix -d 'The prefix of its keys in that bucket' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l partition -d 'The partition: aws, aws-cn or aws-us-gov' -r -f -a "aws\t''
-aws-cn\t''
-aws-us-gov\t''"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -f -a "list" -d 'List the configured replicas'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -f -a "status" -d 'Show which replicas are reachable, and which objects each has or lacks'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -f -a "sync" -d 'Make replicas equal: catch up on what they missed, and copy what others have'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove" -f -a "remove" -d 'Show what the others contain without a replica, before you remove it from the configuration'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l deep -d 'Read all copies, and compare their hashes'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l from -d 'Also copy objects that only this replica has, if it is not known whether the others have lost them' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l deep -d 'Read all copies, and replace damaged ones; packs are verified with a restorer\'s key'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l delete-objects -d 'Delete its contents, if the others have all of it; all copies are read and compared first'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "status" -d 'Show how each store keeps versions and locks objects'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "extend" -d 'Renew the locks of everything that protected snapshots need'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "audit" -d 'Report snapshots and objects that lose their lock soon, or have none'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "sweep" -d 'Permanently delete old hidden versions that are no longer locked'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l window -d 'Protect snapshots younger than this (default: `lock_window` of the configuration)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l all -d 'Renew everything that the index refers to, without reading any tree'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s n -l dry-run -d 'Show what would be renewed, and renew nothing'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l within -d 'Report locks that end within this time (default: a week, but no more than a quarter of `lock_for`)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l window -d 'Protect snapshots younger than this (default: `lock_window` of the configuration)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l older-than -d 'Keep versions that were hidden more recently than this' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s n -l dry-run -d 'Show what would be deleted, and delete nothing'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l to -d 'Copy the repository as it was, including key slots, to this directory or s3:// URL' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l replica -d 'Only this replica' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l apply -d 'Recover everything in place'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l keys -d 'With --apply, recover removed key slots even if others exist'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l host -d 'The lost host, if several have published a configuration (default: this machine\'s name, or ask)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l fingerprint -d 'Refuse a repository with a different fingerprint; `lifeboat init` showed the right one' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
@@ -1286,429 +1204,217 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -s q -l qui
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -f -a "create" -d 'Make a kit: this program, the repository\'s address, the configuration, and a key'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -f -a "open" -d 'Start from a kit: open the repository, restore the configuration, and show what to type next'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -f -a "test" -d 'Prove that a kit is sufficient: open it in an empty environment, and read a file of each job'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s o -l output -d 'The archive (default: lifeboat-kit-HOST.tar, here; with -NAME for a repository besides the default)' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l shares -d 'Print N shares of a new key, any M of which open the repository; each on its own sheet' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase-file -d 'Read the new passphrase from the first line of a file' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase-command -d 'Read the new passphrase from the first line that a command prints' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "init" -d 'Write a plan file for a snapshot'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "build" -d 'Build a plan from a plan file'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "show" -d 'Show a plan, or the result of a run'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "diff" -d 'Show what differs between two plans'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "verify" -d 'Check that a plan still fits, or that a run\'s record is the signed one'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "runs" -d 'List the runs of plans'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "apply" -d 'Apply a plan'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l host -d 'Only snapshots of this host; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l job -d 'Only snapshots of this job; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s t -l target -d 'Where the plan restores to' -r -f -a "bare-metal\t'Empty disks, from a rescue system'
+running-system\t'The freshly installed system that is running'
+sandbox\t'A separate place that is removed at the end'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l name -d 'The plan\'s name (default: the snapshot\'s host)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s o -l output -d 'Write it to this new file (default: standard output)' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l print -d 'Write a page beside it, for printing and keeping where a disaster cannot reach it'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l key-inside -d 'Put a new key into the archive: whoever has the archive can read every backup'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l new-passphrase -d 'Ask for the new passphrase on the terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l shares-file -d 'Read the shares from a file, instead of asking' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l host -d 'The lost host, if it is not the one that made the kit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s o -l output -d 'Write the plan to this file as well' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l force -d 'Replace existing files that differ'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l shares-file -d 'Read the shares from a file, instead of asking' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l trusted -d 'Trust snapshots whose key has been removed from the repository'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l format -d 'The format' -r -f -a "tree\t'Components and their steps'
+timeline\t'Steps by time'
+html\t'An HTML page with a chart'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l whole -d 'Show long commands and scripts whole'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -f -a "test" -d 'Send a test message through a channel, or through every channel of a contact'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -f -a "outbox" -d 'List, retry or drop undelivered messages'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -f -a "flush" -d 'Deliver messages that are due'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -f -a "ack" -d 'Acknowledge an event, which ends its escalation'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -f -a "send" -d 'Send a message of your own'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -f -a "call-tree" -d 'Drill the contact list: see who acknowledges, and how fast'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l all -d 'List delivered events as well'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -f -a "show" -d 'Show everything about one event'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -f -a "retry" -d 'Send again what failed or may not have arrived'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -f -a "drop" -d 'Cancel what has not been delivered yet'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l wait -d 'Longest time to keep trying' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l repository -d 'List the signed runs in the repository, of all machines'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l step -d 'Only this step, component or group; repeatable' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l from -d 'Start with this step, component or group' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l until -d 'Stop after this step, component or group' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l confirm -d 'Confirm that this disk may be overwritten, or this machine changed' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l assume-done -d 'Treat this step in doubt as done; repeatable' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l repeat -d 'Run this step in doubt again, or those of a component or group; repeatable' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l once -d 'Apply it once for this name: if such a run has succeeded before, show its result instead' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l secret -d 'Read the secret NAME from the first line of a file; repeatable' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l warm-up -d 'Warm up packs in cold storage, wait until they can be read, and continue' -r -f -a "expedited\t'Minutes; the most expensive, and not available for the deepest storage'
+standard\t'Some hours'
+bulk\t'Half a day to two days; the cheapest'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l warm-up-days -d 'Number of days for which warmed-up packs stay readable' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l warm-up-poll -d 'How often to check whether the packs can be read, such as 10m' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l warm-up-command -d 'Run this command with `sh -c` instead of asking the store; it reads the objects\' keys' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l by -d 'Your name, as the person who takes care of it (default: your user name)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l note -d 'A note for the others' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l to -d 'Names of contacts, groups or channels; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l title -d 'The title, one line' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l text -d 'The text below it; `-` reads standard input' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l outcome -d 'The outcome; bad ones can be acknowledged and escalate' -r -f -a "started\t''
-ok\t''
-degraded\t''
-partial\t''
-failed\t''
-missed\t''
-damage\t''
-notice\t''"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l severity -d 'The severity (default: that of the outcome)' -r -f -a "info\t''
-warning\t''
-error\t''
-critical\t''"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l key -d 'A key for the problem: it is reported once, and its end is reported to the same people' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l escalation -d 'The escalation to follow if nobody acknowledges' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l drill -d 'Mark it as a drill'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l wait -d 'How long to wait for acknowledgements' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l text -d 'The text of the message' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l interval -d 'How often to check' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l once -d 'Check once and end'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l repository -d 'Look for a newer snapshot in the repository before reporting that a backup is overdue'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l refresh -d 'First query the repositories for the latest backups of all hosts; this needs a key'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l html -d 'Print a self-contained HTML page'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -f -a "prometheus" -d 'Metrics for Prometheus: printed, or written, served or pushed; and its alert rules'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -f -a "nagios" -d 'One line for Nagios, Icinga, Naemon or Checkmk'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -f -a "zabbix" -d 'Send the status to a Zabbix server or proxy, which discovers the jobs in it'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l textfile -d 'Write lifeboat.prom into this directory, from which node_exporter reads' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l push -d 'Push to this Pushgateway, replacing earlier metrics' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l listen -d 'Serve them at http://ADDRESS:PORT/metrics until stopped' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l rules -d 'Print alert rules'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l dashboard -d 'Print a dashboard for Grafana'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s w -l warning -d 'Warn if the newest backup is older than this' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s c -l critical -d 'The state is critical if the newest backup is older than this; the objectives count as well' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l server -d 'The server or proxy to send to; the port is 10051 unless one is named' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l host -d 'This machine\'s name in Zabbix, if it differs' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l template -d 'Print the template to import'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l user-parameter -d 'Print the line for an agent\'s configuration; then set the type of the item `lifeboat.status` to Zabbix agent'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s n -l dry-run -d 'Print every command in order, and do nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l accept-changes -d 'Apply the plan even if the target or the programs have changed'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l keep-sandbox -d 'Keep the sandbox at the end'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l restart -d 'Start over instead of continuing an interrupted run'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l trusted -d 'Trust snapshots whose key has been removed from the repository'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l no-wait -d 'Request cold packs and end with exit status 13; run the same command later to restore'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
@@ -2135,413 +1841,58 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -f -a "capture" -d 'Capture the machine\'s state without a backup'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -f -a "show" -d 'Show a machine\'s state'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -f -a "diff" -d 'Compare two states, and show what the differences mean for a restore'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s o -l output -d 'Write to this file; or to this new or empty directory, with the captured files (end it with /)' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l root -d 'Capture the system below this directory instead of the running one' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l timeout -d 'Time limit for each part, such as 30s (default: two minutes)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l refresh -d 'First query the repositories for the latest backups of all hosts; this needs a key'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l html -d 'Print a self-contained HTML page'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l read-data-subset -d 'Read only a part of the packs: n/m, or a percentage chosen at random each time' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l max-age -d 'Read only packs that were last read longer ago than this, such as 30d, or never' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l max-time -d 'Stop starting to read packs after this time, such as 1h; the next run continues with the others' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l shard -d 'Only read the i-th of n parts of the packs, counted from 1, and leave the rest to --merge' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l accept -d 'Accept the present damage of this object, named as in the output, for every host and all later checks; `none` withdraws everything accepted' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l with-luks-headers -d 'Include LUKS headers (needs an --output directory and --with-secrets)'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l with-secrets -d 'Include password hashes, containers\' variables and files that hold secrets'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l host -d 'Only snapshots of this host; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l job -d 'Only snapshots of this job; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s s -l section -d 'Show only this section; may be given several times' -r -f -a "host\t'Names, operating system, hardware'
-boot\t'Firmware, boot loaders, kernels'
-storage\t'Disks and their contents, mounts, fstab'
-packages\t'Packages, repositories, keys'
-services\t'Units and timers'
-schedules\t'Crontabs'
-accounts\t'Users and groups'
-settings\t'Locale, kernel parameters and modules, access control'
-network\t'Interfaces, routes, names, firewall'
-containers\t'Containers, images, volumes'
-collectors\t'Results of the capture itself'
-files\t'Files that are kept with the state'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l format -d 'The format' -r -f -a "text\t'Tables and trees'
-html\t'A self-contained HTML page'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l host -d 'Only snapshots of this host; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l job -d 'Only snapshots of this job; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s s -l section -d 'Compare only this section; may be given several times' -r -f -a "host\t'Names, operating system, hardware'
-boot\t'Firmware, boot loaders, kernels'
-storage\t'Disks and their contents, mounts, fstab'
-packages\t'Packages, repositories, keys'
-services\t'Units and timers'
-schedules\t'Crontabs'
-accounts\t'Users and groups'
-settings\t'Locale, kernel parameters and modules, access control'
-network\t'Interfaces, routes, names, firewall'
-containers\t'Containers, images, volumes'
-collectors\t'Results of the capture itself'
-files\t'Files that are kept with the state'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l severity -d 'Leave out less severe differences' -r -f -a "info\t'Any difference'
-minor\t'Works slightly differently'
-major\t'A service or connection works differently'
-critical\t'May not start, or needs other disks'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l format -d 'The format' -r -f -a "text\t'Tables and trees'
-html\t'A self-contained HTML page'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l exit-code -d 'End with exit status 5 if any listed difference exists'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -f -a "check" -d 'List every mistake in the configuration, with its line'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -f -a "publish" -d 'Keep the configuration in the repository, for `lifeboat bootstrap`'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "init" -d 'Write a plan file for a snapshot'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "build" -d 'Build a plan from a plan file'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "show" -d 'Show a plan, or the result of a run'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "diff" -d 'Show what differs between two plans'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "verify" -d 'Check that a plan still fits, or that a run\'s record is the signed one'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "runs" -d 'List the runs of plans'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -f -a "apply" -d 'Apply a plan'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l host -d 'Only snapshots of this host; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l job -d 'Only snapshots of this job; may be given several times' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s t -l target -d 'Where the plan restores to' -r -f -a "bare-metal\t'Empty disks, from a rescue system'
-running-system\t'The freshly installed system that is running'
-sandbox\t'A separate place that is removed at the end'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l name -d 'The plan\'s name (default: the snapshot\'s host)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s o -l output -d 'Write it to this new file (default: standard output)' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s o -l output -d 'Write the plan to this file as well' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l format -d 'The format' -r -f -a "tree\t'Components and their steps'
-timeline\t'Steps by time'
-html\t'An HTML page with a chart'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l whole -d 'Show long commands and scripts whole'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l repository -d 'List the signed runs in the repository, of all machines'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l step -d 'Only this step, component or group; repeatable' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l from -d 'Start with this step, component or group' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l until -d 'Stop after this step, component or group' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l confirm -d 'Confirm that this disk may be overwritten, or this machine changed' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l assume-done -d 'Treat this step in doubt as done; repeatable' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l repeat -d 'Run this step in doubt again, or those of a component or group; repeatable' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l once -d 'Apply it once for this name: if such a run has succeeded before, show its result instead' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l secret -d 'Read the secret NAME from the first line of a file; repeatable' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l warm-up -d 'Warm up packs in cold storage, wait until they can be read, and continue' -r -f -a "expedited\t'Minutes; the most expensive, and not available for the deepest storage'
-standard\t'Some hours'
-bulk\t'Half a day to two days; the cheapest'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l warm-up-days -d 'Number of days for which warmed-up packs stay readable' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l warm-up-poll -d 'How often to check whether the packs can be read, such as 10m' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l warm-up-command -d 'Run this command with `sh -c` instead of asking the store; it reads the objects\' keys' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s n -l dry-run -d 'Print every command in order, and do nothing'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l accept-changes -d 'Apply the plan even if the target or the programs have changed'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l keep-sandbox -d 'Keep the sandbox at the end'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l restart -d 'Start over instead of continuing an interrupted run'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l no-wait -d 'Request cold packs and end with exit status 13; run the same command later to restore'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l read-data -d 'Read every pack, and verify every chunk in it'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l replicas -d 'Compare the replicas as well: listings and sizes, and with --read-data the contents of all copies'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l merge -d 'Read no packs, but make sure that others have read all of them within --max-age'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l sample -d 'Restore only this share of the files; databases are still loaded whole' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l dir -d 'Restore below this directory (default: /var/tmp or $TMPDIR, whichever has more room)' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l rto -d 'The recovery time objective, such as 4h (default: that of the configuration)' -r
@@ -2569,6 +1920,7 @@ never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l random -d 'Restore a snapshot chosen at random instead of the newest'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l without-cache -d 'Simulate a new machine, without local index and state'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l tool-less -d 'Restore with Python, age and zstd alone, as if there were no Lifeboat'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l trusted -d 'Trust snapshots whose key has been removed from the repository'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -s v -l verbose -d 'More detail; repeat for more'
@@ -2673,171 +2025,6 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s t -l target -d 'Restore below this directory, with a separate one for each of several hosts; `/` is this system' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l before -d 'Take the newest snapshots until this time, such as the last hour before an attack' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l confirm -d 'Confirm in advance that this machine may be changed, by its name' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s n -l dry-run -d 'Show the plan, and restore nothing'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l restart -d 'Start over instead of continuing an interrupted rescue'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -f -a "install" -d 'Run the scheduled jobs automatically, by systemd timers or cron'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -f -a "print" -d 'Show the systemd units or cron lines, and write nothing'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -f -a "remove" -d 'End scheduled runs, and remove their files'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -f -a "list" -d 'List the scheduled runs with their times, and whether they are installed as configured'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -f -a "run" -d 'Run a task of `schedule list` like its timer does, unless it should be postponed'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l with -d 'Use systemd or cron (default: systemd if it is running)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l dir -d 'Write the files to this directory, and start or stop nothing' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l with -d 'Use systemd or cron (default: systemd if it is running)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l dir -d 'Write the files to this directory, and start or stop nothing' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l with -d 'Use systemd or cron (default: systemd if it is running)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l dir -d 'Write the files to this directory, and start or stop nothing' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l with -d 'Use systemd or cron (default: systemd if it is running)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l dir -d 'Write the files to this directory, and start or stop nothing' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
-always\t'Always, also in files and pipes'
-never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
@@ -2881,71 +2068,929 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_su
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l interval -d 'How often to check' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l once -d 'Check once and end'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l repository -d 'Look for a newer snapshot in the repository before reporting that a backup is overdue'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s d -l directory -d 'Write all pages below this directory, as man1/lifeboat.1 and so on' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -f -a "prometheus" -d 'Metrics for Prometheus: printed, or written, served or pushed; and its alert rules'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -f -a "nagios" -d 'One line for Nagios, Icinga, Naemon or Checkmk'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -f -a "zabbix" -d 'Send the status to a Zabbix server or proxy, which discovers the jobs in it'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l textfile -d 'Write lifeboat.prom into this directory, from which node_exporter reads' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l push -d 'Push to this Pushgateway, replacing earlier metrics' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l listen -d 'Serve them at http://ADDRESS:PORT/metrics until stopped' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l roff -d 'Print the page in the format of man(1)'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l rules -d 'Print alert rules'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l dashboard -d 'Print a dashboard for Grafana'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s w -l warning -d 'Warn if the newest backup is older than this' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s c -l critical -d 'The state is critical if the newest backup is older than this; the objectives count as well' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l server -d 'The server or proxy to send to; the port is 10051 unless one is named' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l host -d 'This machine\'s name in Zabbix, if it differs' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l template -d 'Print the template to import'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l user-parameter -d 'Print the line for an agent\'s configuration; then set the type of the item `lifeboat.status` to Zabbix agent'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -f -a "test" -d 'Send a test message through a channel, or through every channel of a contact'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -f -a "outbox" -d 'List, retry or drop undelivered messages'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -f -a "flush" -d 'Deliver messages that are due'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -f -a "ack" -d 'Acknowledge an event, which ends its escalation'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -f -a "send" -d 'Send a message of your own'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send call-tree" -f -a "call-tree" -d 'Drill the contact list: see who acknowledges, and how fast'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l all -d 'List delivered events as well'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -f -a "show" -d 'Show everything about one event'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -f -a "retry" -d 'Send again what failed or may not have arrived'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -f -a "drop" -d 'Cancel what has not been delivered yet'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l wait -d 'Longest time to keep trying' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l by -d 'Your name, as the person who takes care of it (default: your user name)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l note -d 'A note for the others' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l to -d 'Names of contacts, groups or channels; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l title -d 'The title, one line' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l text -d 'The text below it; `-` reads standard input' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l outcome -d 'The outcome; bad ones can be acknowledged and escalate' -r -f -a "started\t''
+ok\t''
+degraded\t''
+partial\t''
+failed\t''
+missed\t''
+damage\t''
+notice\t''"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l severity -d 'The severity (default: that of the outcome)' -r -f -a "info\t''
+warning\t''
+error\t''
+critical\t''"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l key -d 'A key for the problem: it is reported once, and its end is reported to the same people' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l escalation -d 'The escalation to follow if nobody acknowledges' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l drill -d 'Mark it as a drill'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l wait -d 'How long to wait for acknowledgements' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l text -d 'The text of the message' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l host -d 'Apply the policy to this host\'s snapshots only; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l simulate -d 'Show which snapshots would be left after this time if backups continue, and forget nothing' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-last -d 'Keep this many of the newest' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-within -d 'Keep all that are younger than this, such as 14d or 1y6mo' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-hourly -d 'Keep the newest of each of N hours, or of each hour within an interval such as 2d' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-daily -d 'Keep the newest of each of N days, or of each day within an interval; days without a snapshot do not count' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-weekly -d 'Keep the newest of each of N weeks, which begin on Monday, or of each week within an interval' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-monthly -d 'Keep the newest of each of N months, or of each month within an interval' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-quarterly -d 'Keep the newest of each of N quarters, or of each quarter within an interval' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-yearly -d 'Keep the newest of each of N years, or of each year within an interval' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l keep-tag -d 'Keep all with this tag, or with any of several tags' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l time-zone -d 'Use the days of this time zone, such as Europe/Berlin, instead of this machine\'s' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l max-forget -d 'Forget at most this share of a job\'s snapshots at once, the youngest first; 25% if not given' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l force -d 'Apply the policy to jobs that are overdue, and to the last snapshots before a source shrank, too'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s n -l dry-run -d 'Show what would be forgotten, and forget nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l prune -d 'Free the space afterwards, as `lifeboat prune` does'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l until -d 'Protect them only until the end of this day, or until this time' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l release -d 'End their protection'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l max-time -d 'Stop after this time, such as 2h; the next run continues' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l max-unused -d 'Rewrite wasteful packs until at most this share of the repository is unneeded data' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l max-repack -d 'Rewrite at most this much in one run, such as 50G; without --max-unused, 5% may stay unused' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l patience -d 'Do not wait for backups that began longer ago than this' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s n -l dry-run -d 'Show what would be freed, and delete nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l delete-only -d 'Only delete, and leave the index to the next run: for a full store'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l take-over -d 'Take over from the machine that has pruned so far'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l delete-revoked -d 'Also delete snapshots that appeared after their key was removed'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l slot -d 'Bring back this key slot, which is gone although `key remove` has not removed it' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s n -l dry-run -d 'Show what would be done, and change nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l snapshots -d 'Give up lost data: replace each damaged snapshot with what is left of it'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l epochs -d 'Replace a record of `prune` and `key remove` that has no intact copy'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l to -d 'Copy the repository as it was, including key slots, to this directory or s3:// URL' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l replica -d 'Only this replica' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l apply -d 'Recover everything in place'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l keys -d 'With --apply, recover removed key slots even if others exist'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l to -d 'The repository to copy to: a directory, s3://BUCKET/PREFIX, or a name from the configuration' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l host -d 'Only snapshots of this host; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l job -d 'Only snapshots of this job; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l tag -d 'Only snapshots with this tag; if given several times, with all of them' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l path -d 'Only snapshots with a source at or above this path; may be given several times' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l other-identity -d 'Open the other repository with this age identity file or ssh key; may be given several times' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l other-passphrase-file -d 'Read the other repository\'s passphrase from the first line of a file' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l other-passphrase-command -d 'Take the other repository\'s passphrase from the first line a command prints' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l only-newer -d 'Only snapshots that are newer than the newest copy of the same job and host'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s n -l dry-run -d 'Show what would be copied, and copy nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s e -l exclude -d 'Remove files and directories that match this pattern; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l tag -d 'Add this tag; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l untag -d 'Remove this tag; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l all -d 'All snapshots'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s n -l dry-run -d 'Show what would change, and change nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -f -a "list" -d 'List the configured replicas'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -f -a "status" -d 'Show which replicas are reachable, and which objects each has or lacks'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -f -a "sync" -d 'Make replicas equal: catch up on what they missed, and copy what others have'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -f -a "remove" -d 'Show what the others contain without a replica, before you remove it from the configuration'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -f -a "add" -d 'Fill a new replica from the others; see `replica sync`'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -f -a "heal" -d 'Replace damaged copies with good ones; see `replica sync --deep`'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -f -a "verify" -d 'Compare the replicas, with exit status 4 if one lacks an object; see `replica status`'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l deep -d 'Read all copies, and compare their hashes'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l from -d 'Also copy objects that only this replica has, if it is not known whether the others have lost them' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l deep -d 'Read all copies, and replace damaged ones; packs are verified with a restorer\'s key'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l delete-objects -d 'Delete its contents, if the others have all of it; all copies are read and compared first'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l url -d 'Its location, unless it is in the configuration already' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l zone -d 'Its failure domain' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l weight -d 'Its share of the reads' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l mirror -d 'It gets everything, but no write waits for it'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l deep -d 'Read all copies, and compare their hashes'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "status" -d 'Show how each store keeps versions and locks objects'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "extend" -d 'Renew the locks of everything that protected snapshots need'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "audit" -d 'Report snapshots and objects that lose their lock soon, or have none'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "sweep" -d 'Permanently delete old hidden versions that are no longer locked'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l window -d 'Protect snapshots younger than this (default: `lock_window` of the configuration)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l all -d 'Renew everything that the index refers to, without reading any tree'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s n -l dry-run -d 'Show what would be renewed, and renew nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l within -d 'Report locks that end within this time (default: a week, but no more than a quarter of `lock_for`)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l window -d 'Protect snapshots younger than this (default: `lock_window` of the configuration)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l older-than -d 'Keep versions that were hidden more recently than this' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s n -l dry-run -d 'Show what would be deleted, and delete nothing'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -f -a "probe" -d 'Test whether a store is safe for a repository'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -f -a "policy" -d 'Print the IAM policy that a role needs'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -f -a "lifecycle" -d 'Print the lifecycle rules that move old file contents to a cheaper storage class'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l role -d 'The role' -r -f -a "writer\t'Adds snapshots; cannot read old data or delete anything'
+maintainer\t'Sees names and structure, collects garbage; cannot read contents'
+restorer\t'Reads everything, manages keys'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l host -d 'The host of a writer\'s key: it writes its own snapshots only, and reads its own key slot' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l bucket -d 'The bucket, instead of a URL' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l prefix -d 'The prefix of its keys in that bucket' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l partition -d 'The partition: aws, aws-cn or aws-us-gov' -r -f -a "aws\t''
+aws-cn\t''
+aws-us-gov\t''"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l time-based -d 'Has no effect'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l class -d 'The storage class to move to' -r -f -a "STANDARD_IA\t''
+ONEZONE_IA\t''
+INTELLIGENT_TIERING\t''
+GLACIER_IR\t''
+GLACIER\t''
+DEEP_ARCHIVE\t''"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l after-days -d 'The age at which a pack is moved' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l dir -d 'Work in this directory, which must not exist, instead of a new one below $TMPDIR' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
@@ -2969,6 +3014,71 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -s q -l quiet -d
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s d -l directory -d 'Write all pages below this directory, as man1/lifeboat.1 and so on' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l roff -d 'Print the page in the format of man(1)'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -s r -l repo -d 'The repository: a directory, s3://BUCKET/PREFIX, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
