@@ -257,14 +257,16 @@ fn no_modules_import_each_other_in_a_circle() {
     assert_eq!(modules_in_circles(&sources), ["x::a", "x::b", "x::c"]);
 }
 
-/// The compiler keeps the program from deleting. It cannot tell the engine's floors apart.
+/// The compiler demands the permit, but cannot forbid a second holder or a call to the bare store.
 #[test]
-fn maintenance_deletes_only_through_the_census() {
-    let calls = ["client.delete(", "client().delete(", ".delete_all(", "store().delete("];
+fn nothing_goes_round_the_permit_to_delete() {
     let mut complaints = Vec::new();
-    for source in ["src/engine/maintain", "src/engine/remake", "src/cli"].into_iter().flat_map(sources) {
-        let direct = source.shipped().filter(|(_, line)| calls.iter().any(|call| line.contains(call)));
-        complaints.extend(direct.map(|(number, _)| format!("{}:{number}: use a clearance", source.name)));
+    for source in sources("src").iter().filter(|source| source.floor_module() != Some("store")) {
+        let may_permit = source.name == "src/engine/repo/delete.rs";
+        let goes_round =
+            |line: &str| line.contains("store().delete") || line.contains("DeletePermit") && !may_permit;
+        let found = source.shipped().filter(|(_, line)| goes_round(line));
+        complaints.extend(found.map(|(number, _)| format!("{}:{number}: use a clearance", source.name)));
     }
     expect_none(complaints);
 }

@@ -5,7 +5,7 @@ use std::path::Path;
 use crate::backup::entries::OwnerNames;
 use crate::backup::error::BackupError;
 use crate::backup::options::BackupOptions;
-use crate::repo::session::parse_session_key;
+use crate::repo::session::withdraw;
 use crate::sources::catalogue::Description;
 use crate::store::client::Client;
 use crate::store::key::Key;
@@ -43,10 +43,8 @@ pub fn lock_job(state_dir: &Path, job: &str) -> Result<Option<Lock>, BackupError
 pub fn replace_announcement(client: &Client, state_dir: &Path, job: &str, session: &Key) {
     let note = state_dir.join("locks").join(format!("{job}.session"));
     let left = std::fs::read_to_string(&note).ok();
-    if let Some(left) = left.filter(|left| left != session.as_str() && parse_session_key(left).is_some())
-        && let Ok(key) = Key::new(left)
-    {
-        let _ = client.delete(&key);
+    if let Some(left) = left.filter(|left| left != session.as_str()) {
+        let _ = withdraw(client, &left);
     }
     let _ = std::fs::write(&note, session.as_str());
 }

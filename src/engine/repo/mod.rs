@@ -12,6 +12,7 @@ pub mod cold;
 pub mod config;
 pub mod copies;
 pub mod damage;
+mod delete;
 pub mod early;
 pub mod epoch;
 pub mod epoch_store;

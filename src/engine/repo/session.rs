@@ -16,6 +16,7 @@ use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::crypto::derive::random_bytes;
 use crate::index::segment::{self, SegmentError, SegmentHeader, SegmentRows};
+use crate::repo::delete;
 use crate::repo::epoch_store::{self, EpochError, Standing};
 use crate::repo::keyring::{KeyError, Keyring};
 use crate::repo::layout;
@@ -66,6 +67,11 @@ pub fn session_key(host: &str, id: &SnapshotId) -> String {
 pub fn parse_session_key(key: &str) -> Option<(&str, SnapshotId)> {
     let (host, id) = key.strip_prefix(SESSIONS_PREFIX)?.split_once('/')?;
     Some((host, SnapshotId::parse(id)?))
+}
+
+/// Deletes the record of a session that was interrupted. Any other `key` is left alone.
+pub fn withdraw(client: &Client, key: &str) -> Result<(), StoreError> {
+    if parse_session_key(key).is_some() { delete::one(client, &Key::new(key)?) } else { Ok(()) }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -150,7 +156,7 @@ impl Announced {
         let key = Key::new(text).map_err(SessionError::Store)?;
         if let Err(error) = client.create(&key, Bytes::from(body)) {
             // Best-effort clean-up: the failed write may still have reached some replicas.
-            let _ = client.delete(&key);
+            let _ = delete::one(client, &key);
             return Err(SessionError::Store(error));
         }
         Ok(Self { id, host: host.to_owned(), key })
@@ -163,7 +169,7 @@ impl Announced {
             Ok((standing, _))
                 if standing.epoch.removed().any(|key| *key == keyring.signing_key().public()) =>
             {
-                let _ = client.delete(&key);
+                let _ = delete::one(client, &key);
                 Err(SessionError::Revoked)
             }
             Ok((standing, epoch)) => {
@@ -171,7 +177,7 @@ impl Announced {
                 Ok(Session { client: client.clone(), id, host, key, standing, epoch, chain })
             }
             Err(error) => {
-                let _ = client.delete(&key);
+                let _ = delete::one(client, &key);
                 Err(error.into())
             }
         }
@@ -257,7 +263,7 @@ impl Session {
         // Read the epoch after storing the snapshot: any later collection will see it before deleting
         // anything.
         let (_, newest) = beside(
-            || self.client.delete(&self.key),
+            || delete::one(&self.client, &self.key),
             || epoch_store::newest_since(&self.client, keyring, &self.standing.epoch),
         );
         let newest = newest?;
@@ -292,6 +298,6 @@ impl Session {
 
     /// Ends without a snapshot; the next backup uses the published segments.
     pub fn abandon(self) {
-        let _ = self.client.delete(&self.key);
+        let _ = delete::one(&self.client, &self.key);
     }
 }

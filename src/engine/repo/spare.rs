@@ -11,6 +11,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use crate::base::{hex, limits};
+use crate::repo::delete;
 use crate::repo::epoch;
 use crate::repo::layout::{self, CONFIG_KEY};
 use crate::store::client::Client;
@@ -99,9 +100,9 @@ pub fn replace(client: &Client, key: &Key, body: Bytes) -> Result<(), StoreError
 }
 
 /// Deletes an object and its copy.
-pub(crate) fn delete(client: &Client, key: &Key) -> Result<(), StoreError> {
-    client.delete(&spare_key(key)?)?;
-    client.delete(key)
+pub(super) fn delete(client: &Client, key: &Key) -> Result<(), StoreError> {
+    delete::one(client, &spare_key(key)?)?;
+    delete::one(client, key)
 }
 
 /// Reads the object `key` from its spare copy; `None` if the spare is unreadable or damaged.

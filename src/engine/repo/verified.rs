@@ -17,6 +17,7 @@ use crate::base::ids::PackName;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::crypto::derive::random_bytes;
+use crate::repo::delete;
 use crate::repo::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New};
 use crate::repo::keyring::Keyring;
 use crate::store::client::Client;
@@ -136,7 +137,7 @@ impl VerifiedPacks {
     ) -> Result<(), EvidenceError> {
         self.save(client, keyring, host, time)?;
         // Delete the old lists only after saving their entries. A list left behind does no harm.
-        self.lists.iter().all(|key| client.delete(key).is_ok());
+        self.lists.iter().all(|key| delete::one(client, key).is_ok());
         Ok(())
     }
 }
@@ -151,6 +152,7 @@ mod tests {
     use crate::base::role::Role;
     use crate::base::time::Timestamp;
     use crate::repo::config::{ChunkerSpec, Config};
+    use crate::repo::delete;
     use crate::repo::evidence::{self, Audience, EVIDENCE_PREFIX, New};
     use crate::repo::keyring::Keyring;
     use crate::repo::slots::NewSlot;

@@ -69,6 +69,9 @@ impl GracePeriod {
     }
 }
 
+/// The right to delete objects. Only a private type of `repo::delete` has it.
+pub(crate) trait DeletePermit {}
+
 impl Client {
     /// A client of `store`; fails only if the runtime's threads cannot be started.
     pub fn new(store: Arc<dyn Store>) -> Result<Client, StoreError> {
@@ -154,7 +157,21 @@ impl Client {
         }
     }
 
-    /// Only the engine deletes, and what snapshots may need only through `repo::census::clearance`.
+    /// Deletes `keys` in any order; `repo::delete` holds the permit.
+    pub(crate) fn delete_permitted(&self, _: impl DeletePermit, keys: &[Key]) -> Result<(), StoreError> {
+        match keys {
+            [only] => self.delete(only),
+            keys => self.delete_all(keys),
+        }
+    }
+
+    #[cfg(not(test))]
+    pub(super) fn delete(&self, key: &Key) -> Result<(), StoreError> {
+        self.finish(self.store.delete(key))
+    }
+
+    /// Tests lose objects on purpose, and need no permit.
+    #[cfg(test)]
     pub(crate) fn delete(&self, key: &Key) -> Result<(), StoreError> {
         self.finish(self.store.delete(key))
     }

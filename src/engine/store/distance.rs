@@ -26,7 +26,7 @@ impl Client {
 
     /// Deletes `keys`, in any order. If a batch fails, its keys are deleted one by one: not every server
     /// supports batches, and the error then names the object.
-    pub(crate) fn delete_all(&self, keys: &[Key]) -> Result<(), StoreError> {
+    pub(super) fn delete_all(&self, keys: &[Key]) -> Result<(), StoreError> {
         if let Some(store) = self.store().blocking() {
             return store.delete_batch_now(keys);
         }

@@ -10,6 +10,7 @@ use crate::repo::config::generations;
 use crate::repo::forget::{DecisionKind, Decisions, decide};
 use crate::repo::layout::KEYS_PREFIX;
 use crate::repo::open::{OpenError, Repository};
+use crate::repo::slots::removal;
 use crate::repo::spare::{self, Pair, spare_key};
 use crate::repo::{init, rotate};
 use crate::store::error::StoreError;
@@ -63,7 +64,7 @@ fn mend(
             keep(&[if matches!(pair, Pair::Alone(_) | Pair::SpareDamaged(_)) { &copy } else { key }])?;
             spare::mend(client, key, &pair)?;
         }
-        State::Leftover if key.as_str().starts_with(KEYS_PREFIX) => spare::delete(client, key)?,
+        State::Leftover if key.as_str().starts_with(KEYS_PREFIX) => removal::delete_remnant(client, key)?,
         State::Leftover | State::Lost(Loss::Harmless) => {
             match keep(&[&copy, key])?.delete(client) {
                 // A restorer's policy may not allow it; `prune` deletes old records in time.

@@ -11,7 +11,7 @@ use crate::repo::heads::Heads;
 use crate::repo::layout::CONFIG_KEY;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{Listed, parse_key, snapshot_key};
-use crate::repo::{aside, spare};
+use crate::repo::{aside, delete, spare};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -128,10 +128,7 @@ impl Clearance {
     /// Deletes those of `keys` that it [allows](Self::allows), in any order.
     pub fn delete(&self, client: &Client, keys: &[Key]) -> Result<(), StoreError> {
         let allowed: Vec<Key> = keys.iter().filter(|key| self.allows(key.as_str())).cloned().collect();
-        match &allowed[..] {
-            [only] => client.delete(only),
-            keys => client.delete_all(keys),
-        }
+        delete::all(client, &allowed)
     }
 
     /// Deletes a small record after its spare copy.
@@ -165,7 +162,7 @@ impl KeptAside {
     }
 
     pub fn delete(self, client: &Client) -> Result<(), StoreError> {
-        self.0.iter().try_for_each(|key| client.delete(key))
+        self.0.iter().try_for_each(|key| delete::one(client, key))
     }
 }
 
@@ -196,7 +193,7 @@ impl Redundant {
     pub fn delete(mut self, replica: &Client) -> Result<u64, StoreError> {
         // The config is deleted last, so that the remains of an interrupted run can still be recognised.
         self.keys.sort_by_key(|key| key.as_str() == CONFIG_KEY);
-        self.keys.iter().try_for_each(|key| replica.delete(key))?;
+        self.keys.iter().try_for_each(|key| delete::one(replica, key))?;
         Ok(self.keys.len() as u64)
     }
 }

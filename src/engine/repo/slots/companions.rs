@@ -2,6 +2,7 @@
 //! records, and lists of key generations.
 
 use crate::repo::config::{Generation, generations};
+use crate::repo::delete;
 use crate::repo::keyring::Keyring;
 use crate::repo::layout::{ASIDE_PREFIX, KEYS_PREFIX};
 use crate::repo::slots::certificates::{self, is_renewal, renewal_key};
@@ -75,7 +76,7 @@ pub(super) fn delete_companions(client: &Client, slot: &str) -> Result<(), Store
     // A slot with a few wrong bytes may still be opened. Credentials that could not keep it cannot delete it.
     let start = format!("{ASIDE_PREFIX}{start}");
     for meta in client.list(&format!("{ASIDE_PREFIX}{KEYS_PREFIX}"))? {
-        match meta.key.as_str().starts_with(&start).then(|| client.delete(&meta.key)) {
+        match meta.key.as_str().starts_with(&start).then(|| delete::one(client, &meta.key)) {
             Some(Err(StoreError::Denied { .. })) | None => {}
             Some(deleted) => deleted?,
         }

@@ -91,6 +91,11 @@ fn is_removed(client: &Client, public: &PublicHalves, slot: &str) -> bool {
     key.is_ok_and(|key| spare::get_verified(client, &key, limits::SLOT_MAX_BYTES, decode).is_ok())
 }
 
+/// Deletes one leftover of a removed slot, with its spare copy. A `key` outside `keys/` is left alone.
+pub(crate) fn delete_remnant(client: &Client, key: &Key) -> Result<(), StoreError> {
+    if key.as_str().starts_with(KEYS_PREFIX) { spare::delete(client, key) } else { Ok(()) }
+}
+
 /// Deletes the leftovers of removed slots from all replicas. Returns the names of those slots.
 pub fn repeat(client: &Client) -> Result<Vec<String>, SlotError> {
     let listed = client.list(KEYS_PREFIX).map_err(|source| SlotError::List { source: Box::new(source) })?;
