@@ -86,7 +86,7 @@ by_value! {
 impl From<&ConfigError> for Failure {
     fn from(error: &ConfigError) -> Self {
         let is_vacant = match error {
-            ConfigError::NoRepository { .. } | ConfigError::NoStore { .. } => true,
+            ConfigError::NoRepository { .. } => true,
             ConfigError::Store { source } => Failure::from(&**source).is_vacant,
             _ => false,
         };
