@@ -96,12 +96,21 @@ impl PassphraseSource {
     /// Like `read`, for any secret; `kind` names the secret in messages, such as `password`.
     pub fn read_as(&self, kind: &str, prompt: &str) -> Result<SecretText, Failure> {
         match self {
-            Self::Text(passphrase) => first_line(passphrase.expose().as_bytes(), "LIFEBOAT_PASSPHRASE"),
+            Self::Text(passphrase) => of_variable(passphrase),
             Self::File(path) => read_file(path, kind),
             Self::Command(command) => read_command(command, kind),
             Self::Descriptor(number) => read_file(Path::new(&format!("/dev/fd/{number}")), kind),
             Self::Terminal => ask(prompt),
         }
+    }
+}
+
+/// The passphrase in `LIFEBOAT_PASSPHRASE`. The first release took all of it, not only its first line.
+fn of_variable(whole: &SecretText) -> Result<SecretText, Failure> {
+    match first_line(whole.expose().as_bytes(), "LIFEBOAT_PASSPHRASE") {
+        Ok(line) => Ok(line.formerly(whole.expose())),
+        Err(_) if !whole.expose().chars().all(saved::is_blank) => Ok(whole.clone()),
+        Err(failure) => Err(failure),
     }
 }
 

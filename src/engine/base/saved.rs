@@ -78,7 +78,14 @@ pub fn secret(saved: &[u8]) -> Result<SecretText, NotText> {
         }
     };
     let line = str::from_utf8(&line).map_err(|_| NotText::Line { line: 1 })?;
-    Ok(SecretText::new(line.strip_suffix('\r').unwrap_or(line).to_owned()))
+    let line = line.strip_suffix('\r').unwrap_or(line);
+    let secret = SecretText::new(line.to_owned());
+    // The first release took the mark for part of the line.
+    let marked = saved.starts_with(MARK).then(|| Zeroizing::new(["\u{feff}", line].concat()));
+    Ok(match marked {
+        Some(marked) => secret.formerly(&marked),
+        None => secret,
+    })
 }
 
 /// True for white space, and for the invisible marks that pasting and joining files leave behind.

@@ -32,25 +32,52 @@ impl fmt::Debug for Secret32 {
 }
 
 /// A secret string: a passphrase or a private key.
-#[derive(Clone, PartialEq, Eq)]
-pub struct SecretText(Zeroizing<String>);
+#[derive(Clone)]
+pub struct SecretText {
+    text: Zeroizing<String>,
+    /// What the first release made of the same input, if that differs.
+    former: Option<Zeroizing<String>>,
+}
 
 impl SecretText {
     pub fn new(text: String) -> Self {
-        Self(Zeroizing::new(text))
+        Self { text: Zeroizing::new(text), former: None }
+    }
+
+    /// Notes that the first release read the same input as `former`.
+    #[must_use]
+    pub fn formerly(self, former: &str) -> Self {
+        Self { former: (former != self.expose()).then(|| Zeroizing::new(former.to_owned())), ..self }
+    }
+
+    /// What else a key slot may be sealed with by somebody who gave this input.
+    pub fn other_readings(&self) -> impl Iterator<Item = Self> {
+        self.former
+            .as_ref()
+            .map(|former| Self::new(former.as_str().to_owned()))
+            .into_iter()
+            .chain(self.trimmed())
     }
 
     /// The text, for the primitive that uses it.
     pub fn expose(&self) -> &str {
-        &self.0
+        &self.text
     }
 
     /// The text without the blanks around it; `None` if it has none.
     pub fn trimmed(&self) -> Option<Self> {
-        let trimmed = self.0.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
-        (trimmed.len() < self.0.len()).then(|| Self::new(trimmed.to_owned()))
+        let trimmed = self.text.trim_matches(|c: char| c.is_whitespace() || c == '\u{feff}');
+        (trimmed.len() < self.text.len()).then(|| Self::new(trimmed.to_owned()))
     }
 }
+
+impl PartialEq for SecretText {
+    fn eq(&self, other: &Self) -> bool {
+        self.text == other.text
+    }
+}
+
+impl Eq for SecretText {}
 
 impl fmt::Debug for SecretText {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

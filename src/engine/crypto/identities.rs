@@ -187,11 +187,10 @@ impl Member {
                     identity.set_max_work_factor(WORK_FACTOR_MAX);
                     open_with(&identity, sealed)
                 };
-                // Spaces around it may be part of it, or come from pasting.
-                match (open(passphrase), passphrase.trimmed()) {
-                    (Err(CryptoError::NotForUs), Some(trimmed)) => open(&trimmed),
-                    (opened, _) => opened,
-                }
+                passphrase.other_readings().fold(open(passphrase), |opened, other| match opened {
+                    Err(CryptoError::NotForUs) => open(&other),
+                    opened => opened,
+                })
             }
         }
     }
