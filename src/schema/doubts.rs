@@ -3,8 +3,8 @@
 //! They get a warning, never a refusal, because refusing a configuration stops every backup. Each warning
 //! says how to write either meaning, so it can always be silenced.
 
-use crate::base::{duration, size};
-use crate::sys::home::placeholder;
+use crate::base::{duration, saved, size};
+use crate::sys::home::{placeholder, unknown_user};
 
 /// Times that are counted in days, so that `6m` is meant as six months. An option counts as the key of the
 /// same name, unless it is listed with its dashes.
@@ -78,6 +78,14 @@ pub fn of_value(name: &str, value: &str) -> Option<String> {
 pub fn of_path(path: &str) -> Option<String> {
     // The options of an address may be secret.
     let path = path.split('?').next().unwrap_or(path);
+    if path.starts_with(saved::is_blank) {
+        return Some(format!("the space before \"{path}\" is taken as part of the path; remove it"));
+    }
+    if let Some(user) = unknown_user(path) {
+        return Some(format!(
+            "no user is called {user}, so {path} is taken as it stands; write out the path"
+        ));
+    }
     let name = placeholder(path).filter(|_| !path.starts_with("./"))?;
     Some(format!("`{name}` in {path} is taken as it stands, and not replaced; write out what it stands for"))
 }
@@ -87,7 +95,7 @@ pub fn of_written_path(path: &str) -> Option<String> {
     if path != path.trim() {
         return Some(format!("the spaces around \"{path}\" are taken as part of the path"));
     }
-    let (first, below) = path.split_once('/').unwrap_or((path, ""));
+    let (first, below) = path.split_at(path.find('/').unwrap_or(path.len()));
     of_path(if matches!(first, "~" | "$HOME" | "${HOME}") { below } else { path })
 }
 

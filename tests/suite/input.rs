@@ -91,13 +91,20 @@ fn scripts_in_hooks_runbooks_and_plans_run_alike_however_the_file_was_saved() {
 #[test]
 fn lists_of_patterns_leave_out_the_same_however_they_were_saved() {
     let world = with_files(&["src/a.key", "src/Büro/b.txt", "src/Cafe\u{301}/c.txt", "src/kept.key"]);
-    let (text, forms) = ("*.key\n# comment\n\n!kept.key\nBu\u{308}ro/\nCafé\n", [SAVED, PASTED].concat());
+    let text = "*.key\n# comment\n\n!kept.key\nBu\u{308}ro/\nCafé\n";
     let left = |more: &[&str]| {
         let run = done(world.run(&[&["backup", "src"], more].concat()));
         run.stderr + &saved(&world, &["a.key", "b.txt", "c.txt", "kept.key"])
     };
-    check(&world, "list", text, &forms, "kept.key", || left(&["--exclude-file", "list"]));
-    check(&world, "src/.lifeboatignore", text, &forms, "kept.key", || left(&[]));
+    for (file, more) in [("list", &["--exclude-file", "list"][..]), ("src/.lifeboatignore", &[])] {
+        check(&world, file, text, SAVED, "kept.key", || left(more));
+        // Each padded pattern is named, and the exception among them does not count.
+        check(&world, file, text, PASTED, "4 false", || {
+            let said = left(more);
+            let is_any_saved = [".key", ".txt"].iter().any(|end| said.ends_with(end));
+            format!("{} {is_any_saved}", said.matches("blanks around it").count())
+        });
+    }
 }
 
 #[test]

@@ -6,32 +6,36 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use crate::filter::pattern::Rule;
+use crate::filter::pattern::{Rule, is_remark, trim};
 use crate::sys::error::show_path;
-use crate::sys::home::placeholder;
+use crate::sys::home::{placeholder, unknown_user};
 
 /// The most patterns of one backup, or of one ignore file, that are questioned.
 pub(super) const DOUBTS_MAX: usize = 20;
 
-/// A pattern that will hardly match.
+/// A pattern that will hardly match, or that leaves out more than it says.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Doubt {
     /// As the user wrote it.
     pub pattern: String,
     /// `exclude`, `iexclude`, or `FILE:LINE`.
     origin: String,
+    verdict: &'static str,
     why: &'static str,
 }
 
 impl fmt::Display for Doubt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let pattern = show_path(self.pattern.as_bytes());
-        write!(f, "the pattern `{pattern}` ({}) will hardly match: {}", self.origin, self.why)
+        write!(f, "the pattern `{pattern}` ({}) {}: {}", self.origin, self.verdict, self.why)
     }
 }
 
 /// Why `pattern` will hardly match anywhere.
 pub fn doubt(pattern: &str) -> Option<&'static str> {
+    if pattern.contains('\0') {
+        return Some("it has zero bytes, as when UTF-16 is appended to UTF-8; save the whole file as UTF-8");
+    }
     let mut chars = pattern.strip_prefix('!').unwrap_or(pattern).chars();
     // What is escaped, or in a class, is meant.
     let mut bare = String::new();
@@ -50,6 +54,9 @@ pub fn doubt(pattern: &str) -> Option<&'static str> {
     Some(match () {
         () if bare.split('/').any(|name| name == "." || name == "..") => "no path has `.` or `..` in it",
         () if placeholder(&bare).is_some() => "`~` and variables are not replaced here; write out the path",
+        () if bare.trim_end_matches('/').contains('/') && unknown_user(&bare).is_some() => {
+            "no user has the name after the `~`; write out the path"
+        }
         () if has(&[" # ", "\t#", "  #"]) || bare.contains('*') && has(&[" #"]) => {
             "a comment needs a line of its own"
         }
@@ -66,13 +73,27 @@ pub fn doubt(pattern: &str) -> Option<&'static str> {
     })
 }
 
-/// The doubts about those of `rules` that have matched nothing. A job's own patterns are also held against
-/// `sources`, if there are any; exclude files are often shared between jobs.
+/// The doubts about those of `rules` that are padded, or have matched nothing. A job's own patterns are also
+/// held against `sources`, if there are any; exclude files are often shared between jobs.
 pub(super) fn among(rules: &[Rule], sources: &[PathBuf]) -> Vec<Doubt> {
     let real = sources.iter().filter_map(|source| source.canonicalize().ok());
     let sources: Vec<PathBuf> = real.chain(sources.iter().cloned()).collect();
     let judge = |spellings: &[Rule]| {
-        let rule = spellings.first().filter(|rule| !rule.has_matched())?;
+        let rule = spellings.first()?;
+        let found = |verdict: &'static str, why: &'static str| {
+            Some(Doubt { pattern: rule.text.to_string(), origin: rule.origin.to_string(), verdict, why })
+        };
+        let is_line = rule.origin.line.is_some();
+        if rule.unpadded().is_some() {
+            let why = "remove them, or put a backslash before them if they belong to the name";
+            return found("also leaves out what matches without the blanks around it", why);
+        }
+        if rule.has_matched() || is_line && is_remark(&rule.text) {
+            return None;
+        }
+        if is_line && trim(&rule.text).len() < rule.text.len() {
+            return found("will hardly match", "the blanks around it are part of the name; remove them");
+        }
         let is_outside = || {
             let is_own = rule.origin.line.is_none() && !sources.is_empty();
             is_own && spellings.iter().all(|rule| is_outside(rule, &sources))
@@ -81,7 +102,7 @@ pub(super) fn among(rules: &[Rule], sources: &[PathBuf]) -> Vec<Doubt> {
         let outside =
             "a leading slash means the top of the file system, and this lies in none of the sources";
         let why = why.or_else(|| is_outside().then_some(outside))?;
-        Some(Doubt { pattern: rule.text.to_string(), origin: rule.origin.to_string(), why })
+        found("will hardly match", why)
     };
     rules.chunk_by(|one, other| one.text == other.text).filter_map(judge).take(DOUBTS_MAX).collect()
 }

@@ -121,9 +121,10 @@ pub(super) fn parse_ignore_file(contents: &[u8], place: &str, warnings: &mut Vec
     }
     let contents = saved::bytes(contents).map_err(|why| warnings.push(format!("{place} is ignored: {why}")));
     let rules = parse_lines(&contents.ok()?, place, warnings);
-    let wildcards = rules.iter().filter(|rule| rule.text.contains(['*', '?', '[']));
+    let written = || rules.iter().filter(|rule| rule.spelling == rule.text);
+    let wildcards = written().filter(|rule| rule.text.contains(['*', '?', '[']));
     let wildcards_bytes: usize = wildcards.map(|rule| rule.text.len()).sum();
-    if rules.len() > IGNORE_RULES_MAX || wildcards_bytes > IGNORE_WILDCARDS_MAX_BYTES {
+    if written().count() > IGNORE_RULES_MAX || wildcards_bytes > IGNORE_WILDCARDS_MAX_BYTES {
         warnings.push(format!(
             "{place} has more than {IGNORE_RULES_MAX} patterns, or {IGNORE_WILDCARDS_MAX_BYTES} bytes of \
              patterns with wildcards, and is ignored"
@@ -154,7 +155,10 @@ fn parse_lines(contents: &[u8], place: &str, warnings: &mut Vec<String>) -> Vec<
         };
         match parsed {
             Ok(rule) => {
-                let alike = look_alikes(&rule.text);
+                let mut alike = look_alikes(&rule.text);
+                if let Some(bare) = rule.unpadded() {
+                    alike.extend([bare.to_owned()].into_iter().chain(look_alikes(bare)));
+                }
                 let alike: Vec<Rule> = alike.iter().flat_map(|other| rule.also_as(other, false)).collect();
                 rules.extend([rule].into_iter().chain(alike));
             }

@@ -160,7 +160,7 @@ impl Filter {
         self.rules.unmatched(|_| true)
     }
 
-    /// Patterns that have matched nothing so far, and hardly will in `sources` (anywhere, if empty).
+    /// Padded lines, and patterns that have not matched and hardly will in `sources` (anywhere, if empty).
     pub fn doubts(&self, sources: &[PathBuf]) -> Vec<Doubt> {
         doubts::among(&self.rules.rules, sources)
     }

@@ -126,14 +126,18 @@ fn check_amount(written: &[Written]) -> Result<(), FilterError> {
     Err(FilterError::TooMany { problem })
 }
 
-/// The rule `text`, and a copy for each other spelling: at home, without symlinks, with other accents.
+/// The rule `text`, and a copy for each other spelling: unpadded, at home, without links, other accents.
 fn spell(text: &str, origin: Origin, ignore_case: bool, home: &Home) -> Result<Vec<Rule>, String> {
     let rule = Rule::parse(text, origin, ignore_case)?;
-    let mut others = Vec::from_iter(at_home(text, home));
-    others.extend(through_links(others.first().map_or(text, String::as_str)));
-    let alike: Vec<String> = others.iter().map(String::as_str).chain([text]).flat_map(look_alikes).collect();
+    let mut spellings = Vec::new();
+    for text in [text].into_iter().chain(rule.unpadded()) {
+        let expanded = at_home(text, home);
+        let real = through_links(expanded.as_deref().unwrap_or(text));
+        spellings.extend([text.to_owned()].into_iter().chain(expanded).chain(real));
+    }
+    let alike: Vec<String> = spellings.iter().map(String::as_str).flat_map(look_alikes).collect();
     let mut rules = vec![rule];
-    for other in others.iter().chain(&alike) {
+    for other in spellings.iter().skip(1).chain(&alike) {
         rules.push(rules[0].also_as(other, ignore_case)?);
     }
     Ok(rules)

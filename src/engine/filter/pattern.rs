@@ -112,6 +112,14 @@ impl Rule {
         Ok(Self { text: self.text.clone(), matched: Arc::clone(&self.matched), ..other })
     }
 
+    /// For a line of a file with blanks around it, the pattern without them, which applies as well. An
+    /// exception has none: it would put files into the backup that the line as it stands keeps out.
+    pub fn unpadded(&self) -> Option<&str> {
+        let bare = trim(&self.text);
+        let is_padded = self.origin.line.is_some() && bare.len() < self.text.len();
+        (is_padded && !is_remark(bare) && !bare.starts_with('!') && is_valid(bare)).then_some(bare)
+    }
+
     /// Records that the rule has matched something.
     pub fn note_match(&self) {
         // Check before storing, because a write would invalidate the cache line for all matching threads.
@@ -170,19 +178,38 @@ fn push_literal(c: char, ignore_case: bool, glob: &mut String) {
     }
 }
 
-/// Yields the patterns of a decoded file with line numbers, without comments and the blanks around them.
+/// Yields the patterns of a decoded file with line numbers, as git reads them: without comments, empty lines
+/// and trailing spaces. Other blanks may be part of a name; see [`Rule::unpadded`].
 pub(super) fn lines(contents: &[u8]) -> impl Iterator<Item = (usize, &[u8])> {
-    let lines = contents.split(|byte| *byte == b'\n').zip(1..);
+    let lines = contents.strip_suffix(b"\r").unwrap_or(contents).split(|byte| *byte == b'\n').zip(1..);
     lines.filter_map(|(line, number)| {
-        let line = str::from_utf8(line).map_or(line.trim_ascii(), |line| trim(line).as_bytes());
+        let line = match str::from_utf8(line).map(|line| trim_end(line, |c| c == ' ')) {
+            // An indented comment is no mistake, whatever it says.
+            Ok(line) if is_remark(line) && (line.starts_with('#') || !is_valid(line)) => return None,
+            Ok(line) => line.as_bytes(),
+            Err(_) => line.trim_ascii(),
+        };
         (!line.is_empty() && line[0] != b'#').then_some((number, line))
     })
 }
 
-/// A blank after a backslash belongs to the pattern, and so does a CR that ends no line, as in `Icon\r`.
-fn trim(line: &str) -> &str {
-    let line = line.trim_start_matches(is_blank);
-    let kept = line.trim_end_matches(|c| is_blank(c) && c != '\r');
+fn is_valid(text: &str) -> bool {
+    Rule::parse(text, Origin { place: "".into(), line: None }, false).is_ok()
+}
+
+/// True if `line` looks empty, or like a comment.
+pub(super) fn is_remark(line: &str) -> bool {
+    trim(line).chars().next().is_none_or(|first| first == '#')
+}
+
+/// `line` without the blanks around it. A CR that ends no line stays, as in `Icon\r`.
+pub(super) fn trim(line: &str) -> &str {
+    trim_end(line.trim_start_matches(is_blank), |c| is_blank(c) && c != '\r')
+}
+
+/// A blank after a backslash belongs to the pattern.
+fn trim_end(line: &str, is_padding: fn(char) -> bool) -> &str {
+    let kept = line.trim_end_matches(is_padding);
     let backslashes = kept.len() - kept.trim_end_matches('\\').len();
     let escaped = line[kept.len()..].chars().next().filter(|_| backslashes % 2 == 1);
     &line[..kept.len() + escaped.map_or(0, char::len_utf8)]

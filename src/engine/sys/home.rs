@@ -65,6 +65,14 @@ impl Home {
     }
 }
 
+/// The name in a `~USER` at the start of `path`, if no account has it.
+pub fn unknown_user(path: &str) -> Option<&str> {
+    let name = path.split('/').next()?.strip_prefix('~')?;
+    let is_name = name.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_')
+        && name.chars().all(|c| c.is_ascii_alphanumeric() || "._-".contains(c));
+    (is_name && account(name).is_none()).then_some(name)
+}
+
 /// The first name in `path` that somebody expected to be replaced: `~`, `$USER`, `${user}` or `%APPDATA%`.
 pub fn placeholder(path: &str) -> Option<&str> {
     let is_variable = |name: &str| {
