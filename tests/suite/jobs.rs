@@ -111,13 +111,18 @@ fn all_jobs_are_run_and_one_that_fails_stops_no_other() {
 #[test]
 fn a_mistyped_job_is_never_taken_for_a_path() {
     let world = world("[job.home]\nsources = 'source'\n[job.database]\nsources = 'source'\n");
-    for word in ["hoem", "source"] {
+    fs::create_dir(world.path("hoem")).unwrap();
+    for word in ["hoem", "missing"] {
         let run = run(&world, &["backup", word]);
         assert_eq!(run.status, Some(2), "{run:?}");
         assert!(run.stderr.starts_with(&format!("lifeboat: there is no job {word}\n")), "{run:?}");
         assert!(run.stderr.contains("the jobs are: database, home; write ./"), "{run:?}");
     }
-    assert_eq!(run(&world, &["backup", "./source"]).status, Some(0));
+    for (word, is_warned) in [("./source", false), ("source", true)] {
+        let run = run(&world, &["backup", word]);
+        assert_eq!((run.status, run.stderr.contains("taken as a path")), (Some(0), is_warned), "{run:?}");
+    }
+    assert_eq!(world.objects("snapshots").len(), 2);
 }
 
 #[test]

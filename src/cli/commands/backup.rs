@@ -77,7 +77,8 @@ const WARNINGS_QUOTED: usize = 10;
 pub struct Args {
     /// Jobs of the configuration, or paths
     ///
-    /// If the configuration has jobs, a word without a slash means a job; write ./WORD for the path.
+    /// If the configuration has jobs, a word without a slash means the job of that or a similar name, and
+    /// otherwise a path, with a warning; ./WORD is always the path.
     #[arg(value_name = "JOB|PATH", required_unless_present_any = ["all", "stdin", "command", "system"])]
     pub sources: Vec<OsString>,
 

@@ -79,7 +79,8 @@ pub fn task<'a>(args: &Args, context: &Context, job: Option<Job<'a>>) -> Result<
     Ok(Task { job, options: options(args, context, job, source)? })
 }
 
-/// The job called `source`, or `None` for a path. If jobs are configured, an unknown bare word is an error.
+/// The job called `source`, or `None` for a path. If jobs are configured, a bare word that names no file,
+/// or looks like a mistyped job, is an error.
 fn named_job<'a>(source: &OsStr, context: &'a Context) -> Result<Option<Job<'a>>, Failure> {
     let is_word = |name: &&str| !name.contains('/') && !matches!(*name, "." | "..");
     let Some(name) = source.to_str().filter(is_word) else { return Ok(None) };
@@ -92,8 +93,12 @@ fn named_job<'a>(source: &OsStr, context: &'a Context) -> Result<Option<Job<'a>>
     }
     let names: Vec<&str> = jobs.keys().map(String::as_str).collect();
     let meant = nearest(name, names.iter().copied()).map(|near| format!("did you mean {near}? "));
-    let (meant, names) = (meant.unwrap_or_default(), names.join(", "));
     let word = escape::shell(name);
+    if meant.is_none() && std::fs::symlink_metadata(name).is_ok() {
+        context.output.warning(&format!("there is no job {name}, so it is taken as a path; write ./{word}"));
+        return Ok(None);
+    }
+    let (meant, names) = (meant.unwrap_or_default(), names.join(", "));
     Err(Failure::usage(format!("there is no job {name}"))
         .hint(format!("{meant}the jobs are: {names}; write ./{word} for a file or directory")))
 }
