@@ -58,6 +58,11 @@ pub fn of_value(name: &str, value: &str) -> Option<String> {
         return options.find_map(|(name, value)| Some(format!("{name}={}", of_value(name, value)?)));
     }
     let minutes = value.strip_suffix('m').and_then(|count| count.parse::<u64>().ok());
+    if let Some(count) = minutes.filter(|_| name == "keep_within") {
+        return Some(format!(
+            "`forget` refuses {value}; write {count}mo for months, or {count}min for minutes"
+        ));
+    }
     if let Some(count) = minutes.filter(|count| is_among(LONG) && (1..=MONTHS_MAX).contains(count)) {
         let (days, seconds) = ((count * 1461).div_ceil(48), count * 60);
         return Some(format!("{value} means minutes; write {days}d for months, or {seconds}s for minutes"));

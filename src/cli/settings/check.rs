@@ -4,6 +4,7 @@
 //! Only a file without mistakes becomes `Settings`.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use toml::Spanned;
 use toml::de::DeTable;
@@ -11,7 +12,7 @@ use toml::de::DeTable;
 use crate::cli::settings::model::Settings;
 use crate::cli::settings::notify;
 use crate::schema::Kind;
-use crate::schema::check::{finish, listed, named, parse};
+use crate::schema::check::{finish, listed, named, parse, texts};
 use crate::schema::mistake::{Mistake, in_order};
 use crate::schema::values::integer;
 use crate::store::replicas::spec::{self, PRIMARY, ReplicaSpec, Role};
@@ -19,8 +20,16 @@ use crate::store::s3::options::S3Options;
 
 /// Parses a configuration, or returns all its mistakes in line order.
 pub fn check(source: &str) -> Result<Settings, Vec<Mistake>> {
+    check_in(source, None)
+}
+
+/// Like [`check`], for a file in the directory `base`.
+pub fn check_in(source: &str, base: Option<&Path>) -> Result<Settings, Vec<Mistake>> {
     let (document, mut mistakes) = parse(source, Settings::KEYS);
     let file = document.get_ref();
+    if let Some(base) = base {
+        spare_directories(file, base, &mut mistakes);
+    }
     repositories(file, &mut mistakes);
     jobs(file, &mut mistakes);
     notify::check::check(file, &mut mistakes);
@@ -29,6 +38,18 @@ pub fn check(source: &str) -> Result<Settings, Vec<Mistake>> {
     buckets(file, &settings, &mut mistakes);
     databases(file, &settings, &mut mistakes);
     if mistakes.is_empty() { Ok(settings) } else { Err(in_order(source, mistakes)) }
+}
+
+/// A repository that exists in a directory stays in use, even if its name looks like another tool's address.
+fn spare_directories(file: &DeTable<'_>, base: &Path, mistakes: &mut Vec<Mistake>) {
+    for (_, table) in named(file, "repository") {
+        let replicas = listed(table.get("replica")).into_iter().map(|(replica, _)| replica);
+        for (url, span) in replicas.chain([table]).flat_map(|table| texts(table.get("url"))) {
+            if !url.is_empty() && !url.contains("://") && base.join(url).is_dir() {
+                mistakes.retain(|mistake| mistake.span != span);
+            }
+        }
+    }
 }
 
 fn repositories(file: &DeTable<'_>, mistakes: &mut Vec<Mistake>) {

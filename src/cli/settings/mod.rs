@@ -75,10 +75,10 @@ pub fn load(path: &Path, environment: &Environment) -> Result<Settings, Settings
 
 /// Checks `source`, the text of the file at `path`.
 pub fn parse(source: &str, path: &Path, environment: &Environment) -> Result<Settings, SettingsError> {
-    let mut settings = check::check(source)
-        .map_err(|mistakes| SettingsError::Mistakes { path: path.to_owned(), mistakes })?;
     let absolute = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
     let base = absolute.parent().unwrap_or(Path::new("/"));
+    let mut settings = check::check_in(source, Some(base))
+        .map_err(|mistakes| SettingsError::Mistakes { path: path.to_owned(), mistakes })?;
     settings.resolve_paths(base, &environment.home());
     for repository in settings.repository.values_mut() {
         repository.url = repository.s3.fold(&repository.url);

@@ -1,8 +1,9 @@
 //! Retention policies, with the same names on the command line and in `[job.NAME.retention]`.
 
 use serde::de::Error as _;
-use serde::{Deserialize as _, Deserializer};
+use serde::{Deserialize, Deserializer};
 
+use crate::base::duration;
 use crate::cli::values::{parse_percent, parse_tag, parse_time_zone};
 use crate::maintain::retention::interval::{Interval, Keep};
 use crate::maintain::retention::{Period, Policy};
@@ -23,8 +24,8 @@ keys! {
         /// Keep this many of the newest.
         keep_last: Option<u32> = Kind::Integer(0, 1_000_000) => #[arg(long, value_name = "N")],
         /// Keep all that are younger than this, such as 14d or 1y6mo.
-        keep_within: Option<Interval>
-            => #[arg(long, value_name = "INTERVAL", value_parser = Interval::parse)],
+        keep_within: Option<Within>
+            => #[arg(long, value_name = "INTERVAL", value_parser = Within::typed)],
         /// Keep the newest of each of N hours, or of each hour within an interval such as 2d.
         keep_hourly: Option<Keep> => #[arg(long, value_name = "N|INTERVAL", value_parser = Keep::parse)],
         /// Keep the newest of each of N days, or of each day within an interval; days without a snapshot do
@@ -67,9 +68,40 @@ impl Written for Keep {
     });
 }
 
-impl Written for Interval {
+/// The value of `keep_within`. The first release took a duration there, so a configuration may have one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Within {
+    interval: Interval,
+    /// True for `6m`, which may be meant as minutes or as months. Nothing is forgotten by it.
+    pub is_unclear: bool,
+}
+
+impl Within {
+    fn typed(text: &str) -> Result<Self, String> {
+        Interval::parse(text).map(|interval| Self { interval, is_unclear: false })
+    }
+
+    fn written(text: &str) -> Result<Self, String> {
+        const CENTURY_MINUTES: u64 = 36_525 * 24 * 60;
+        Self::typed(text).or_else(|why| {
+            let seconds = duration::parse(text).map_err(|_| why)?.as_secs();
+            let is_unclear = text.trim().strip_suffix('m').is_some_and(|count| count.parse::<u64>().is_ok());
+            let minutes = if is_unclear { u64::MAX } else { seconds.div_ceil(60) };
+            let interval = Interval::parse(&format!("{}min", minutes.min(CENTURY_MINUTES)))?;
+            Ok(Self { interval, is_unclear })
+        })
+    }
+}
+
+impl<'de> Deserialize<'de> for Within {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        Self::written(&String::deserialize(deserializer)?).map_err(D::Error::custom)
+    }
+}
+
+impl Written for Within {
     const KIND: Kind =
-        Kind::Checked("an interval such as \"14d\" or \"1y6mo\"", |text| Interval::parse(text).map(drop));
+        Kind::Checked("an interval such as \"14d\" or \"1y6mo\"", |text| Within::written(text).map(drop));
 }
 
 /// Fractions are written as percentages.
@@ -94,7 +126,7 @@ impl RetentionSettings {
         Policy {
             heeds_no_loss: false,
             last: self.keep_last,
-            within: self.keep_within,
+            within: self.keep_within.map(|within| within.interval),
             periods: periods.into_iter().filter_map(|(period, keep)| Some((period, keep?))).collect(),
             tags: self.keep_tags.clone(),
             // The name was checked when it was read.

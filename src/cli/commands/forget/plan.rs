@@ -131,6 +131,11 @@ pub fn plan(
     if matches!(wanted, Wanted::Snapshots) {
         return Ok((named(args, repository, protected, now)?, Vec::new()));
     }
+    if let Wanted::Jobs(jobs) = wanted
+        && args.policy.policy().is_empty()
+    {
+        check_policies(jobs)?;
+    }
     let (client, keyring) = (repository.client(), repository.keyring());
     let (known, listed) = client.beside(|| damage::load(repository), || visible::list(client, keyring));
     let listed = listed?;
@@ -208,6 +213,14 @@ fn predict(
             simulate(policy, &snapshots, protected, (1..).map(|count| begin + count * gap), forgets)
         }
     })
+}
+
+/// Refuses a configured policy that can be read in two ways.
+fn check_policies(jobs: &[(&str, &JobSettings)]) -> Result<(), Failure> {
+    let is_unclear = |job: &JobSettings| job.retention.keep_within.is_some_and(|within| within.is_unclear);
+    let Some((name, _)) = jobs.iter().find(|(_, job)| is_unclear(job)) else { return Ok(()) };
+    let text = format!("`keep_within` of the job {} is unclear, so nothing is forgotten", escape::text(name));
+    Err(Failure::usage(text).hint("write `min` for minutes or `mo` for months, not `m`"))
 }
 
 /// Refuses a host without snapshots, because a mistyped name would silently disable retention.

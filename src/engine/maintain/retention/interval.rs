@@ -113,9 +113,3 @@ impl<'de> Deserialize<'de> for Keep {
         }
     }
 }
-
-impl<'de> Deserialize<'de> for Interval {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Interval::parse(&String::deserialize(deserializer)?).map_err(D::Error::custom)
-    }
-}
