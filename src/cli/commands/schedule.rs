@@ -6,7 +6,7 @@ mod needs;
 mod tasks;
 
 use std::os::unix::process::CommandExt as _;
-use std::path::{Path, PathBuf};
+use std::path::{Component, Path, PathBuf};
 use std::process;
 use std::time::Duration;
 
@@ -120,6 +120,20 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
         Command::List(args) => list(args, context),
         Command::Run { task } => run_task(task, context),
     }
+}
+
+/// `path` as a scheduled run needs it: absolute, as it starts elsewhere, and without `..`, as systemd demands.
+fn settled(path: &Path) -> PathBuf {
+    let mut settled = PathBuf::new();
+    for name in std::path::absolute(path).unwrap_or_else(|_| path.to_owned()).components() {
+        if name == Component::ParentDir {
+            settled = settled.canonicalize().unwrap_or(settled);
+            settled.pop();
+        } else {
+            settled.push(name);
+        }
+    }
+    settled
 }
 
 /// Whether `name` selects the task: by its own name, or by the job that it backs up.

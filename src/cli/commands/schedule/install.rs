@@ -6,7 +6,7 @@ use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _};
 use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
-use crate::cli::commands::schedule::{PlaceArgs, is_selected, last_valid, needs};
+use crate::cli::commands::schedule::{PlaceArgs, is_selected, last_valid, needs, settled};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying::{self, Activity};
@@ -125,10 +125,10 @@ impl Place {
         let program = std::env::current_exe().map_err(|error| SysError::new("find", *b"lifeboat", error))?;
         let config = settings::locate(context.global.config.as_deref(), &context.environment)
             .and_then(|path| std::path::absolute(path).ok());
-        let (state_dir, cache_dir) = (context.state_dir()?, context.cache_dir()?);
+        let (state_dir, cache_dir) = (settled(&context.state_dir()?), settled(&context.cache_dir()?));
         // Give scheduled runs the directories that `lifeboat status` uses for the current user.
         let variables = [
-            ("HOME", context.environment.path("HOME")),
+            ("HOME", context.environment.path("HOME").as_deref().map(settled)),
             ("LIFEBOAT_CONFIG", config),
             ("LIFEBOAT_STATE_DIR", Some(state_dir.clone())),
             ("LIFEBOAT_CACHE_DIR", Some(cache_dir.clone())),

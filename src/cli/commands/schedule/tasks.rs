@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::base::duration::spell;
+use crate::cli::commands::schedule::settled;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::settings::model::{Job, JobSettings};
@@ -123,7 +124,10 @@ fn task(
         let urls = std::iter::once(&of.url).chain(of.replica.iter().map(|replica| &replica.url));
         let own = [context.state_dir()?, context.cache_dir()?];
         Rights::Files(
-            own.into_iter().chain(urls.filter_map(|url| directory_of(url))).collect::<Vec<PathBuf>>(),
+            own.into_iter()
+                .chain(urls.filter_map(|url| directory_of(url)))
+                .map(|dir| settled(&dir))
+                .collect::<Vec<PathBuf>>(),
         )
     };
     let calendar = Calendar::parse(&when).map_err(Failure::usage)?;
