@@ -138,6 +138,7 @@ mod system;
 mod thief;
 mod tidy;
 mod trees;
+mod upgrade;
 mod vault;
 mod vectors;
 mod verifying;
