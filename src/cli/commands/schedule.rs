@@ -122,7 +122,7 @@ pub fn run(command: &Command, context: &Context) -> CommandResult {
     }
 }
 
-/// `path` as a scheduled run needs it: absolute, as it starts elsewhere, and without `..`, as systemd demands.
+/// `path` as a scheduled run needs it: absolute, and without `..`, which systemd refuses.
 fn settled(path: &Path) -> PathBuf {
     let mut settled = PathBuf::new();
     for name in std::path::absolute(path).unwrap_or_else(|_| path.to_owned()).components() {

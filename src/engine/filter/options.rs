@@ -129,7 +129,7 @@ fn check_amount(written: &[Written]) -> Result<(), FilterError> {
 /// The rule `text`, and a copy for each other spelling: unpadded, at home, without links, other accents.
 fn spell(text: &str, origin: Origin, ignore_case: bool, home: &Home) -> Result<Vec<Rule>, String> {
     let rule = Rule::parse(text, origin, ignore_case)?;
-    let mut spellings = Vec::new();
+    let mut spellings: Vec<String> = Vec::new();
     for text in [text].into_iter().chain(rule.unpadded()) {
         let expanded = at_home(text, home);
         let real = through_links(expanded.as_deref().unwrap_or(text));
