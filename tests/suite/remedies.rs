@@ -9,7 +9,7 @@ use lifeboat::crypto::x25519::Identity;
 use serde_json::Value;
 
 use crate::program::{Run, finish};
-use crate::world::{World, files_below, noise};
+use crate::world::{World, assert_same, files_below, noise};
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 enum Harm {
@@ -259,6 +259,58 @@ fn the_remedies_lead_out_of_damage_to_what_has_a_spare_copy() {
     let kinds =
         ["config", "slot", "certificate", "renewal", "generations", "epoch", "old epoch", "list", "decision"];
     lead_out(&kinds.map(|kind| (kind, &[][..])));
+}
+
+/// A backup of five files that do not compress, with one bit flipped at `percent` of their pack.
+fn with_a_flipped_bit(percent: usize) -> World {
+    let world = World::new();
+    fs::create_dir(world.path("source")).unwrap();
+    for seed in 0..5 {
+        fs::write(world.path(format!("source/{seed}")), noise(20_000, seed)).unwrap();
+    }
+    ok(world.run(&["backup", "source"]));
+    let pack = world.objects("packs").into_iter().max_by_key(|path| fs::metadata(path).unwrap().len());
+    let pack = pack.unwrap();
+    let mut bytes = fs::read(&pack).unwrap();
+    let at = (bytes.len() - 1) * percent / 100;
+    bytes[at] ^= 1;
+    fs::write(pack, bytes).unwrap();
+    world
+}
+
+#[test]
+fn what_a_restore_can_salvage_is_not_lost_and_one_repair_stores_it_anew() {
+    let world = with_a_flipped_bit(100);
+    for words in [&["check", "--read-data", "--json"][..], &["check", "--json"]] {
+        let check = world.run(words);
+        let told = document(&check);
+        assert!(check.status == Some(4) && told["lost_file_count"] == 0, "{check:?}");
+        assert_eq!(told["remedy"]["action"], "repair");
+    }
+    for words in [&["repair", "--dry-run", "--json"][..], &["repair", "--json"]] {
+        let told = document(&ok(world.run(words)));
+        assert!(told["remedy"]["action"] == "none" && told["packs_lost"] == serde_json::json!([]), "{told}");
+    }
+    ok(world.run(&["check", "--read-data"]));
+    ok(world.run(&["prune"]));
+    assert_eq!(world.json(&["check", "--read-data", "--json"])["findings"], serde_json::json!([]));
+    ok(world.restore(&world.path("source"), "out", &[]));
+    assert_same(&world.path("source"), &world.path("out"));
+}
+
+#[test]
+fn check_names_the_files_that_a_restore_loses_and_a_replacement_is_the_last_step() {
+    let world = with_a_flipped_bit(50);
+    let names = |list: &Value| -> Vec<String> {
+        let name = |one: &Value| one["path"].as_str().unwrap().rsplit('/').next().unwrap().to_owned();
+        list.as_array().unwrap().iter().map(name).collect()
+    };
+    let named = names(&document(&world.run(&["check", "--read-data", "--json"]))["lost_files"]);
+    let failed = names(&document(&world.restore(&world.path("source"), "out", &["--json"]))["failed"]);
+    assert!(named.len() == 1 && named == failed, "{named:?} {failed:?}");
+    let told = document(&world.run(&["repair", "--snapshots", "--json"]));
+    assert!(told["snapshots"][0]["new"].is_string() && told["remedy"]["action"] == "none", "{told}");
+    ok(world.run(&["check", "--read-data"]));
 }
 
 #[test]

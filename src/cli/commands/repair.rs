@@ -31,7 +31,7 @@ use crate::text::{escape, format};
 ///
 /// Lists what is damaged, and repairs it from the rest of the repository: the config, key slots, and the
 /// records of `forget` and `prune` from their spare copies, the index from the packs, and replicas from each
-/// other. Copies what is intact out of packs that were cut off. Whatever it replaces is kept below `aside/`.
+/// other. Copies what is intact out of damaged packs. Whatever it replaces is kept below `aside/`.
 /// If something is left that needs a decision, it names the command. A restorer's key is required.
 ///
 /// It reads only packs that are known to be damaged, or missing from the index. `lifeboat check --read-data`
@@ -155,8 +155,9 @@ fn next(found: &CheckReport, damaged: &[Damaged], is_dry_run: bool) -> Remedy {
     let of_snapshot =
         |one: &Damaged| if one.backup_of.is_some() { Remedy::Backup } else { one.remedy.clone() };
     let of_finding = |one: &Finding| {
-        let snapshots: Vec<SnapshotId> =
-            one.consequence.snapshots.iter().filter_map(|id| SnapshotId::parse(id)).collect();
+        // Forgetting a snapshot of which anything can be restored would lose more than the damage has.
+        let lost = one.consequence.snapshots.iter().filter(|id| found.lost_snapshots.contains(*id));
+        let snapshots: Vec<SnapshotId> = lost.filter_map(|id| SnapshotId::parse(id)).collect();
         match &one.remedy {
             Remedy::Repair if is_dry_run || damaged.iter().any(|one| one.remedy != Remedy::None) => {
                 Remedy::None

@@ -1,5 +1,5 @@
 //! Repairs what can be restored from intact data: small objects from their spare copies, and the index from
-//! the packs' own directories. Intact chunks of packs that cannot be indexed as they are move to new packs.
+//! the packs' own directories. What can be salvaged from damaged packs moves to new ones.
 //!
 //! The writer of a segment vouches for its contents, so each pack is read completely and every chunk
 //! compared with its id before the pack is added. That needs a restorer's key.
@@ -25,7 +25,6 @@ use crate::maintain::collect::segments::{self, Sound};
 use crate::pack::directory::Directory;
 use crate::pack::reader::pack_key;
 use crate::repo::census::clearance::KeptAside;
-use crate::repo::copies::has_copies;
 use crate::repo::damage::BadPack;
 use crate::repo::epoch_store;
 use crate::repo::open::{OpenError, Repository};
@@ -50,7 +49,7 @@ pub struct RepairReport {
     pub segments_replaced: u64,
     /// Packs that were re-indexed because no readable segment described them.
     pub packs_indexed: u64,
-    /// Intact chunks that were copied out of packs of the wrong length, or of damaged unindexed ones.
+    /// Intact chunks that were copied out of damaged packs.
     pub chunks_rescued: u64,
     /// Packs that are damaged or incomplete, with the reason; they are left alone.
     pub packs_unusable: Vec<(PackName, String)>,
@@ -132,9 +131,8 @@ pub fn repair_index(
     }
     let mut lost =
         rescue_chunks(repository, &standing.excluded, &mut report, (monitor, interrupt), is_dry_run)?;
-    // A dry run has not copied the chunks of a pack of the wrong length, but has read them.
-    let is_rescued =
-        |name: &PackName| is_dry_run && stored.contains_key(name) && !indexed.index().is_suspect(name);
+    // A dry run has not copied the chunks of a damaged pack, but has read them.
+    let is_rescued = |name: &PackName| is_dry_run && stored.contains_key(name);
     lost.extend(lost_packs(repository)?.into_iter().filter(|name| !is_rescued(name)));
     report.packs_lost = lost.into_iter().collect();
     // Delete the damaged segments last, once their packs have been re-indexed.
@@ -145,7 +143,7 @@ pub fn repair_index(
     Ok(report)
 }
 
-/// Copies the intact chunks of packs that backups and `prune` cannot use: those of the wrong length, and the
+/// Copies the intact chunks of packs that are known to be damaged or have the wrong length, and of the
 /// unusable ones in `report`. Returns the packs with a chunk that cannot be read anywhere.
 fn rescue_chunks(
     repository: &Repository,
@@ -157,10 +155,7 @@ fn rescue_chunks(
     let survey = repository.clone().survey_all()?;
     let (indexed, index) = (&survey.indexed, survey.indexed.index());
     let mut broken: HashSet<PackName> = gone_packs(&index.packs(), &survey.stored).into_iter().collect();
-    if has_copies(repository.client()) {
-        // Replicas that are damaged in different places may still have every chunk between them.
-        broken.extend(indexed.damage().packs.keys());
-    }
+    broken.extend(indexed.damage().packs.keys());
     broken.extend(report.packs_unusable.iter().map(|(name, _)| *name));
     broken.retain(|name| survey.stored.contains_key(name) && !excluded.contains(name));
     let (mut moved, mut lost, mut seen) = (Vec::new(), BTreeSet::new(), HashSet::new());
@@ -182,6 +177,7 @@ fn rescue_chunks(
         match indexed.read_chunk(place.kind, &id) {
             Ok(_) => intact.push((id, place)),
             Err(error) if error.kind() == ErrorKind::Damage => drop(lost.insert(place.pack)),
+            Err(ReadError::Fetch { source, .. }) if source.is_withheld() => drop(lost.insert(place.pack)),
             Err(error) => return Err(CollectError::Repack(error)),
         }
     }

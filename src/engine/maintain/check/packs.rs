@@ -437,7 +437,7 @@ fn read_pieces(context: &Context<'_>, pack: &PackRow, read: &mut Read) {
     }
     let Some(Fault::Whole(code, what)) = read.faults.pop() else { return };
     // The pack is reported in any case: the damage may be in the padding or the directory.
-    read.faults.push(Fault::Part(code, format!("{what} ({} of its blocks are lost)", bad.len())));
+    read.faults.push(Fault::Part(code, format!("{what} ({} of its blocks are damaged)", bad.len())));
     read.faults.extend(bad.into_iter().map(|(offset, what)| Fault::Block(offset, what)));
 }
 

@@ -2,15 +2,18 @@
 //!
 //! A chunk may be in several packs, and is lost only if every copy is damaged. If there is damage, lost
 //! chunks are found in two passes over the index, so that memory use grows with the damage and not with the
-//! repository.
+//! repository. What a restore can still salvage from a damaged place is not lost.
 
 use std::collections::{HashMap, HashSet};
 
 use crate::base::ids::{ChunkId, PackName};
-use crate::index::cache::Index;
 use crate::index::rows::Location;
+use crate::maintain::check::Context;
+use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::FindingId;
+use crate::repo::copies::has_copies;
 use crate::repo::damage::{BadPack, KnownDamage};
+use crate::repo::read::IndexedRepository;
 
 /// Damaged locations, with the finding for each.
 #[derive(Debug, Default)]
@@ -22,9 +25,13 @@ pub struct Damage {
     flawed: HashSet<PackName>,
 }
 
-/// Chunks without an intact copy.
+/// Chunks that are only in damaged places.
 #[derive(Debug, Default)]
-pub struct LostChunks(HashMap<ChunkId, FindingId>);
+pub struct LostChunks {
+    lost: HashMap<ChunkId, FindingId>,
+    /// Those that can be read all the same, and match their ids.
+    salvaged: HashMap<ChunkId, FindingId>,
+}
 
 impl Damage {
     /// Records that nothing in `pack` can be read.
@@ -92,15 +99,21 @@ impl Damage {
         by_pack.or_else(by_block).or_else(|| self.chunks.get(&(place.pack, *id))).copied()
     }
 
-    /// The chunks of `index` that are lost to this damage. If several findings affect a chunk, one that is
+    /// The chunks of the index that are lost to this damage. If several findings affect a chunk, one that is
     /// not `accepted` takes precedence, so that the loss is reported as new.
-    pub fn lost_chunks(&self, index: &Index, accepted: &HashSet<FindingId>) -> LostChunks {
+    pub fn lost_chunks(
+        &self,
+        context: &Context<'_>,
+        accepted: &HashSet<FindingId>,
+    ) -> Result<LostChunks, CheckError> {
+        let (index, mut places) = (context.repository.index(), Vec::new());
         let mut lost: HashMap<ChunkId, FindingId> = HashMap::new();
         if self.is_empty() {
-            return LostChunks(lost);
+            return Ok(LostChunks::default());
         }
         index.for_each(|id, place| {
             if let Some(finding) = self.of(id, place) {
+                places.push((*id, *place, finding));
                 let cause = lost.entry(*id).or_insert(finding);
                 if accepted.contains(cause) {
                     *cause = finding;
@@ -114,13 +127,40 @@ impl Damage {
             }
         });
         lost.retain(|id, _| !found.contains(id));
-        LostChunks(lost)
+        // In storage order, so that each block is salvaged once.
+        places.sort_unstable_by_key(|(_, place, _)| (place.pack, place.block_offset, place.offset));
+        let mut salvaged = HashMap::new();
+        for of_pack in places.chunk_by(|(_, one, _), (_, next, _)| one.pack == next.pack) {
+            let is_wanted = of_pack.iter().any(|(id, ..)| lost.contains_key(id));
+            if !is_wanted || !may_yield(context.repository, &of_pack[0].1) {
+                continue;
+            }
+            for (id, place, finding) in of_pack {
+                context.check()?;
+                if lost.contains_key(id) && context.repository.read_chunk(place.kind, id).is_ok() {
+                    lost.remove(id);
+                    salvaged.insert(*id, *finding);
+                }
+            }
+        }
+        Ok(LostChunks { lost, salvaged })
     }
+}
+
+/// False if no chunk can be read from the pack of `place`, which saves trying each.
+fn may_yield(repository: &IndexedRepository, place: &Location) -> bool {
+    has_copies(repository.repository().client())
+        || repository.pack_reader(&place.pack, place.kind, place.pack_len).is_ok()
 }
 
 impl LostChunks {
     /// The finding that explains the loss of `id`, if it is lost.
     pub fn get(&self, id: &ChunkId) -> Option<FindingId> {
-        self.0.get(id).copied()
+        self.lost.get(id).copied()
+    }
+
+    /// The finding about the place from which `id` has to be salvaged, if it has no better one.
+    pub fn salvaged(&self, id: &ChunkId) -> Option<FindingId> {
+        self.salvaged.get(id).copied()
     }
 }

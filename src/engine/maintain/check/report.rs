@@ -17,6 +17,7 @@ use crate::text::format;
 pub const CHECK_SCHEMA: &str = "lifeboat.check/1";
 /// Consequence text for a harmless finding. Says "by this" because other findings may involve losses.
 pub const NO_LOSS: &str = "nothing is lost by this";
+const SALVAGEABLE: &str = "what snapshots need of it can still be read, and should be stored anew";
 const UNPROVEN: &str = "too few replicas have answered to tell whether anything is lost";
 /// Maximum snapshots and paths listed per finding; the rest are only counted.
 const NAMED_MAX: usize = 20;
@@ -277,6 +278,8 @@ pub struct Findings {
     pub successors: Vec<(String, String)>,
     /// Snapshots that any finding affects.
     affected: BTreeSet<SnapshotId>,
+    /// Findings about places that hold the only readable copy of a needed chunk.
+    salvaged: HashSet<FindingId>,
     /// Whether the key's role cannot read snapshots.
     pub lacks_key: bool,
     /// See [`CheckReport::withheld`].
@@ -415,6 +418,11 @@ impl Findings {
         }
     }
 
+    /// Records that a snapshot needs a chunk that can only be salvaged from the place of `finding`.
+    pub fn needs_salvage(&mut self, finding: FindingId) {
+        self.salvaged.insert(finding);
+    }
+
     /// Adds a file that cannot be restored completely.
     pub fn lost_file(&mut self, snapshot: &str, path: &str, finding: FindingId) {
         self.lost_file_count += 1;
@@ -443,7 +451,13 @@ impl Findings {
         let lacks_index = lacks_index || self.list.iter().any(|finding| finding.code == "chunk-missing");
         let costly = self.list.iter().filter(|finding| finding.consequence.snapshot_count > 0);
         let costly: HashSet<String> = costly.map(|finding| finding.object.clone()).collect();
+        let salvaged = self.salvaged.iter().filter_map(|finding| self.list.get(*finding as usize));
+        let salvaged: HashSet<String> = salvaged.map(|finding| finding.object.clone()).collect();
         for finding in &mut self.list {
+            if salvaged.contains(&finding.object) && !costly.contains(&finding.object) {
+                finding.consequence.text = SALVAGEABLE.into();
+                continue;
+            }
             let is_known = || pack_name(&finding.object).is_some_and(|name| known.packs.contains_key(&name));
             let is_over = match finding.code {
                 "pack-missing" => true,

@@ -65,7 +65,7 @@ pub fn check_trees(
         context.repository.search().map_err(CheckError::Read)?;
     }
     let accepted = findings.accepted(context.repository.damage());
-    let lost = damage.lost_chunks(context.repository.index(), &accepted);
+    let lost = damage.lost_chunks(context, &accepted)?;
     let mut walk = Walk {
         context,
         findings,
@@ -274,6 +274,9 @@ impl Walk<'_, '_> {
 
     /// The location of a chunk; marks its pack as needed.
     fn place_of(&mut self, kind: ChunkKind, id: &ChunkId) -> Option<Location> {
+        if let Some(finding) = self.lost.salvaged(id) {
+            self.findings.needs_salvage(finding);
+        }
         match self.context.repository.locate(kind, id) {
             Ok(place) => {
                 // Most chunks are in the same pack as the one before.
