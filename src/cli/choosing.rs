@@ -156,7 +156,7 @@ pub fn select(
     let filter = filter.preferring_own(repository);
     if names.is_empty() {
         if let Some(damage) = snapshot_list.damage(|host| filter.fits_host(host)) {
-            context.read_past(&damage);
+            context.skip(&damage);
         }
         let revoked = snapshot_list.revoked.iter().map(String::as_str).filter(|host| filter.fits_host(host));
         if let Some(text) = describe_revoked(&revoked.collect::<Vec<_>>()) {
@@ -177,7 +177,7 @@ pub fn select(
 /// Prints any notes and warnings about the selection, and returns the snapshot.
 fn print_notes(context: &Context, chosen: Chosen) -> Snapshot {
     if let Some(damage) = &chosen.damage {
-        context.read_past(damage);
+        context.skip(damage);
     }
     if let Some(warning) = &chosen.warning {
         context.output.warn(warning);

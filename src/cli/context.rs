@@ -4,7 +4,7 @@
 //! read lazily, so `version` works even if the file is broken.
 
 use std::cell::{Cell, OnceCell, RefCell};
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,6 +19,7 @@ use crate::cli::secrets::{OtherKeys, PassphraseSource};
 use crate::cli::settings;
 use crate::cli::settings::model::{JobSettings, Settings};
 use crate::cli::settings::repository::RepositorySettings;
+use crate::repo::choose::Skipped;
 use crate::repo::open::LocalPaths;
 use crate::schema::mistake::nearest;
 use crate::store::counters::Counters;
@@ -39,7 +40,7 @@ pub struct Context {
     /// Counters for retries, waits and other activity in the store wrappers.
     pub counters: Arc<Counters>,
     /// Non-fatal damage that has already been reported.
-    past_damage: RefCell<BTreeSet<String>>,
+    past_damage: RefCell<BTreeMap<String, ErrorKind>>,
     /// Reports each non-fatal local problem once.
     pub listener: Listener,
     /// True if the repository lacks snapshots that this machine made, and nobody has acknowledged it.
@@ -126,9 +127,20 @@ impl Context {
 
     /// Reports non-fatal damage once. The command continues, but exits with a non-zero status.
     pub fn read_past(&self, damage: &str) {
-        if self.past_damage.borrow_mut().insert(damage.to_owned()) {
-            self.output.warn(damage);
+        self.skip(&Skipped { text: damage.to_owned(), kind: ErrorKind::Damage });
+    }
+
+    /// Like [`Self::read_past`], for snapshots that may be intact although they cannot be read.
+    pub fn skip(&self, skipped: &Skipped) {
+        if self.past_damage.borrow_mut().insert(skipped.text.clone(), skipped.kind).is_none() {
+            self.output.warn(&skipped.text);
         }
+    }
+
+    /// How a command that succeeds ends, if it has skipped anything. Damage takes precedence.
+    pub fn skipped_kind(&self) -> Option<ErrorKind> {
+        let lost = self.has_lost_snapshots.get().then_some(ErrorKind::Damage);
+        self.past_damage.borrow().values().copied().chain(lost).max_by_key(|kind| *kind == ErrorKind::Damage)
     }
 
     pub fn has_read_past_damage(&self) -> bool {

@@ -91,9 +91,7 @@ fn run(typed: Vec<OsString>, environment: Environment) -> u8 {
     drop(deadline);
     report_stores(&context);
     let status = match result {
-        Ok(Outcome::Done) if context.has_read_past_damage() || context.has_lost_snapshots.get() => {
-            ErrorKind::Damage.exit_status()
-        }
+        Ok(Outcome::Done) => context.skipped_kind().map_or(0, ErrorKind::exit_status),
         Ok(outcome) => outcome.exit_status(),
         Err(failure) => {
             if !failure.is_broken_pipe {

@@ -371,11 +371,26 @@ fn to_a_key_from_before_a_rotation_nothing_is_damaged() {
     let Used { world, .. } = used();
     ok(world.run(&["key", "rotate"]));
     fs::write(world.path("source/changes"), "for the new keys").unwrap();
-    ok(back_up(&world));
+    let id = document(&ok(back_up(&world)))["snapshot"].as_str().unwrap().to_owned();
     let before = world.objects("");
-    for command in ["check", "repair"] {
-        let run = world.run(&[command, "--identity", "export"]);
-        assert!(run.status == Some(12) && !run.stdout.contains("DAMAGED"), "{run:?}");
+    for command in [
+        "check",
+        "repair",
+        "prune",
+        "snapshots",
+        "snapshots ID",
+        "forget ID",
+        "forget latest",
+        "check --accept snapshots/web/ID",
+        "restore latest --target older",
+        "restore ID --target newer",
+    ] {
+        let line = format!("{} --identity export", command.replace("ID", &id));
+        let run = world.run(&line.split(' ').collect::<Vec<_>>());
+        let said = format!("{}{}", run.stdout, run.stderr).to_lowercase();
+        assert!(run.status == Some(12) && said.contains("the exported key is older"), "{line}: {run:?}");
+        let wrong = ["damaged", "lifeboat forget", "slot the exported"];
+        assert!(!wrong.iter().any(|words| said.contains(words)), "{line}: {run:?}");
     }
     assert_eq!(world.objects(""), before);
 }

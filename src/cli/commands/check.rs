@@ -216,6 +216,9 @@ fn look(args: &Args, context: &Context, activity: &mut Activity) -> Result<(Outc
         let keyring = repository.keyring();
         keyring.need(Role::Restorer, "reading packs")?;
     }
+    if !args.accept.is_empty() {
+        repository.keyring().need_newest()?;
+    }
     let indexed = repository.load_index()?;
     let mut report = examine(context, &indexed, &options)?;
     let is_accepted = remember(args, context, &indexed, &mut report)?;

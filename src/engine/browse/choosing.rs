@@ -40,6 +40,7 @@ pub fn choose(
                     host,
                     why: chain(&error),
                     is_withheld: false,
+                    lacks_key: false,
                 });
             }
             read => {

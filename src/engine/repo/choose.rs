@@ -7,6 +7,7 @@ pub mod name;
 
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
+use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::moment;
 use crate::base::time::Timestamp;
@@ -32,6 +33,32 @@ pub struct Unreadable {
     pub why: String,
     /// True if the store does not hand the record out, so that it may be intact.
     pub is_withheld: bool,
+    /// True if the key is too old for the record, so that it may be intact.
+    pub lacks_key: bool,
+}
+
+impl Unreadable {
+    fn error(&self) -> SnapshotError {
+        let (id, what) = (self.id.to_string(), self.why.clone());
+        if self.lacks_key {
+            SnapshotError::Unchecked { id, what }
+        } else {
+            SnapshotError::Damaged { id, what }
+        }
+    }
+}
+
+/// What could not be read when snapshots were listed, and how the command ends because of it.
+#[derive(Clone, Debug)]
+pub struct Skipped {
+    pub text: String,
+    pub kind: ErrorKind,
+}
+
+impl Skipped {
+    fn damage(text: String) -> Self {
+        Self { text, kind: ErrorKind::Damage }
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -54,7 +81,7 @@ pub struct Chosen {
     /// Names snapshots that were skipped because of their dates.
     pub warning: Option<String>,
     /// Names snapshots that were skipped because they cannot be read.
-    pub damage: Option<String>,
+    pub damage: Option<Skipped>,
 }
 
 impl SnapshotList {
@@ -74,6 +101,7 @@ impl SnapshotList {
                         host: entry.host,
                         why: error.reason(),
                         is_withheld: error.is_withheld(),
+                        lacks_key: error.kind() == ErrorKind::Key,
                     });
                 }
             }
@@ -82,10 +110,11 @@ impl SnapshotList {
     }
 
     /// Names the unreadable snapshots of the selected hosts, if there are any.
-    pub fn damage(&self, fits_host: impl Fn(&str) -> bool) -> Option<String> {
+    pub fn damage(&self, fits_host: impl Fn(&str) -> bool) -> Option<Skipped> {
         let mut damaged = self.unreadable.iter().filter(|one| fits_host(&one.host)).peekable();
+        let lacks_key = self.epoch_damage.is_none() && damaged.clone().all(|one| one.lacks_key);
         if damaged.peek().is_none() {
-            return self.epoch_damage.clone();
+            return self.epoch_damage.clone().map(Skipped::damage);
         }
         let describe = |one: &Unreadable| format!("{} of {} ({})", one.id.short(), one.host, one.why);
         let listed: Vec<String> = damaged.by_ref().take(LISTED_MAX).map(describe).collect();
@@ -94,7 +123,12 @@ impl SnapshotList {
             more => format!(" and {more} more"),
         };
         let listed = listed.join(", ");
-        Some(format!("skipped unreadable snapshots: {listed}{more}; `lifeboat check` says what is damaged"))
+        if lacks_key {
+            let text = format!("skipped snapshots that cannot be checked: {listed}{more}");
+            return Some(Skipped { text, kind: ErrorKind::Key });
+        }
+        let text = format!("skipped unreadable snapshots: {listed}{more}");
+        Some(Skipped::damage(format!("{text}; `lifeboat check` says what is damaged")))
     }
 
     /// Finds the snapshot called `name` among those that `filter` matches.
@@ -165,7 +199,7 @@ impl SnapshotList {
                 let snapshot = back(candidates, *one, name, series)?.clone();
                 Ok(Chosen { snapshot, note: None, warning: None, damage: None })
             }
-            ([], Some(one)) => Err(SnapshotError::Damaged { id: one.id.to_string(), what: one.why.clone() }),
+            ([], Some(one)) => Err(one.error()),
             ([], None) => Err(SnapshotError::NotFound { spec: asked.to_owned() }),
             (several, damaged) => Err(SnapshotError::Ambiguous {
                 spec: digits.to_owned(),
@@ -180,7 +214,7 @@ impl SnapshotList {
             return SnapshotError::TooOld { oldest: describe(oldest) };
         }
         if let Some(one) = self.unreadable.iter().find(|one| is_host(&one.host)) {
-            return SnapshotError::Damaged { id: one.id.to_string(), what: one.why.clone() };
+            return one.error();
         }
         let series: BTreeSet<String> = self.snapshots.iter().map(series).collect();
         if series.is_empty() {
@@ -251,7 +285,7 @@ pub fn choose(
                 && Filter { machine: None, ..filter.clone() } == Filter::default() =>
         {
             let (snapshot, damage) = visible::find_past_damage(client, keyring, digits)?;
-            Ok(Chosen { snapshot, note: None, warning: None, damage })
+            Ok(Chosen { snapshot, note: None, warning: None, damage: damage.map(Skipped::damage) })
         }
         _ => SnapshotList::read(client, keyring)?.choose(name, filter, now),
     }

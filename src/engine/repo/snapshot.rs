@@ -13,6 +13,7 @@ use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::base::limits;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
+use crate::crypto::error::CryptoError;
 use crate::repo::attachment::Attachment;
 use crate::repo::certificate::Certificate;
 use crate::repo::config::RepositoryId;
@@ -255,6 +256,9 @@ pub enum SnapshotError {
     Decisions(#[from] DecisionError),
     #[error("snapshot {id} is damaged: {what}")]
     Damaged { id: String, what: String },
+    /// The key is from before a rotation and does not open the record, which may well be intact.
+    #[error("snapshot {id} cannot be checked: {what}")]
+    Unchecked { id: String, what: String },
     #[error("there is no snapshot {spec}; `lifeboat snapshots` lists them")]
     NotFound { spec: String },
     #[error("there is no snapshot {spec}: {there}")]
@@ -283,7 +287,7 @@ impl SnapshotError {
     /// Why one snapshot cannot be read, for a message that already names the snapshot.
     pub fn reason(&self) -> String {
         match self {
-            SnapshotError::Damaged { what, .. } => what.clone(),
+            SnapshotError::Damaged { what, .. } | SnapshotError::Unchecked { what, .. } => what.clone(),
             SnapshotError::Store(error) => match error.source() {
                 Some(source) => format!("{error}: {source}"),
                 None => error.to_string(),
@@ -298,6 +302,7 @@ impl SnapshotError {
             SnapshotError::Key(error) => error.kind(),
             SnapshotError::Decisions(error) => error.kind(),
             SnapshotError::Damaged { .. } => ErrorKind::Damage,
+            SnapshotError::Unchecked { .. } => ErrorKind::Key,
             SnapshotError::NotFound { .. }
             | SnapshotError::NoneFits { .. }
             | SnapshotError::TooOld { .. }
@@ -361,8 +366,14 @@ pub fn decode(
     let damaged = |what: String| SnapshotError::Damaged { id: id.to_string(), what };
     let identities = keyring.meta_identities("reading snapshots")?;
     let (mut snapshot, certificate): (Snapshot, _) =
-        record::unseal(keyring, SIGN_CONTEXT, object, identities, limits::SNAPSHOT_MAX_BYTES)
-            .map_err(|error| damaged(error.to_string()))?;
+        record::unseal(keyring, SIGN_CONTEXT, object, identities, limits::SNAPSHOT_MAX_BYTES).map_err(
+            |error| match (error, keyring.need_newest()) {
+                (RecordError::Crypto(CryptoError::NotForUs), Err(outdated)) => {
+                    SnapshotError::Unchecked { id: id.to_string(), what: outdated.to_string() }
+                }
+                (error, _) => damaged(error.to_string()),
+            },
+        )?;
     if snapshot.schema != SCHEMA {
         return Err(damaged(format!("its schema is {:?}", snapshot.schema)));
     }

@@ -201,7 +201,8 @@ fn pin(context: &Context<'_>) -> Result<BTreeMap<String, Snapshot>, PlanError> {
             } else {
                 choosing::choose(&reading, &name, &Filter::default(), context.now)?
             };
-            for said in [&chosen.damage, &chosen.warning, &chosen.note].into_iter().flatten() {
+            let skipped = chosen.damage.as_ref().map(|skipped| skipped.text.clone());
+            for said in [&skipped, &chosen.warning, &chosen.note].into_iter().flatten() {
                 context.monitor.event(Event::Warning(said));
             }
             free.insert(chosen.snapshot);

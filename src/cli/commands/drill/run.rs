@@ -134,7 +134,7 @@ fn subjects(
 ) -> Result<(Vec<Subject>, Vec<Missing>), Failure> {
     let snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
     if let Some(damage) = snapshot_list.damage(|_| true) {
-        context.read_past(&damage);
+        context.skip(&damage);
     }
     let now = SystemClock.now();
     snapshot_list.wrong_dates(now).iter().for_each(|warning| context.output.warn(warning));

@@ -276,7 +276,7 @@ fn named(
         let found = match (chosen, SnapshotId::parse(name)) {
             // The name may refer to an unreadable snapshot; fail rather than forget an older one by mistake.
             (Ok(Chosen { damage: Some(damage), .. }), _) => {
-                return Err(Failure::new(ErrorKind::Damage, format!("{name} is ambiguous: {damage}"))
+                return Err(Failure::new(damage.kind, format!("{name} is ambiguous: {}", damage.text))
                     .hint("name the snapshot by its id"));
             }
             (Ok(chosen), _) => chosen.snapshot,

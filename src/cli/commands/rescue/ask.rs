@@ -43,7 +43,7 @@ pub fn ask(
     let now = SystemClock.now();
     let mut snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
     if let Some(damage) = snapshot_list.damage(|_| true) {
-        context.read_past(&damage);
+        context.skip(&damage);
     }
     if let Some(text) = &args.before {
         let time = moment::parse(text, now).map_err(Failure::usage)?;

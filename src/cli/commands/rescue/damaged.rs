@@ -44,16 +44,21 @@ pub fn note(hosts: &mut Vec<Host>, damaged: &[Damaged], asked: &Asked) {
     }
     for one in &asked.snapshot_list.unreadable {
         let what = format!("snapshot {}", one.id.short());
-        let why = format!("its record is damaged, so newer data than this may be lost: {}", one.why);
+        let (verdict, state) = if one.lacks_key {
+            (Verdict::Partial, "cannot be checked, so there may be newer data than this")
+        } else {
+            (Verdict::Damage, "is damaged, so newer data than this may be lost")
+        };
+        let why = format!("its record {state}: {}", one.why);
         let is_its = |host: &&mut Host| host_for_key(&host.name) == one.host;
         match hosts.iter_mut().find(is_its) {
             // The snapshot's job is unknown, so flag every job of the host.
             Some(host) => {
-                host.jobs.iter_mut().for_each(|job| job.find(Verdict::Damage, FILES, &what, &why));
+                host.jobs.iter_mut().for_each(|job| job.find(verdict, FILES, &what, &why));
             }
             None if asked.names.is_empty() || asked.names.contains(&one.host) => {
                 let nothing = Rehearsal { name: one.host.clone(), ..Rehearsal::default() };
-                job(hosts, &one.host, nothing).find(Verdict::Damage, FILES, what, why);
+                job(hosts, &one.host, nothing).find(verdict, FILES, what, why);
             }
             None => {}
         }

@@ -72,6 +72,8 @@ pub struct CollectOptions {
 pub fn collect(context: Context<'_>, options: CollectOptions) -> Result<CollectReport, CollectError> {
     let role = if options.repack.is_some() { Role::Restorer } else { Role::Maintainer };
     context.repository.keyring().need(role, "collecting garbage")?;
+    // An older key cannot tell what the snapshots made since the last rotation need.
+    context.repository.keyring().need_newest()?;
     replicas::demand_all(context.repository.client())?;
     take_steps(context, options)
 }

@@ -92,13 +92,14 @@ fn an_unreadable_record_is_told_and_hides_no_other() {
         host: "web1".into(),
         why: "cut off".into(),
         is_withheld: false,
+        lacks_key: false,
     };
     snapshot_list.unreadable.push(unreadable);
     let choose =
         |name: &str| snapshot_list.choose(&SnapshotName::from_str(name).unwrap(), &Filter::default(), NOW);
     let chosen = choose("latest").unwrap();
     assert_eq!(chosen.snapshot.id.0[0], 5);
-    let damage = chosen.damage.unwrap();
+    let damage = chosen.damage.unwrap().text;
     assert!(damage.contains("09090909 of web1") && damage.contains("cut off"), "{damage}");
     assert!(choose("latest@db1").unwrap().damage.is_none());
     assert!(choose("05050505").unwrap().damage.is_none());

@@ -31,7 +31,7 @@ pub enum KeyError {
         "key slot {slot} was made by a newer version of lifeboat (schema {schema}); install a newer lifeboat"
     )]
     Newer { slot: String, schema: u32 },
-    #[error("key slot {slot} is older than the newest keys of the repository; use a slot made since then")]
+    #[error("{slot} is older than the newest keys of the repository; use a current key slot or export")]
     Outdated { slot: String },
     #[error(
         "\"{label}\" cannot be a key slot's label: it has 1 to 64 letters, digits or any of . _ @ + - \
