@@ -41,6 +41,11 @@ fn stock_age_zstd_and_python_restore_a_whole_snapshot() {
         assert_eq!(world.run(&words.split(' ').collect::<Vec<_>>()).status, Some(0), "{words}");
     }
     fs::write(&world.objects("decisions")[0], "damaged").unwrap();
+    // File managers have been there too.
+    for object in world.objects("") {
+        fs::write(object.with_file_name("Thumbs.db"), "litter").unwrap();
+        fs::create_dir_all(object.with_file_name("@eaDir")).unwrap();
+    }
     let out = world.path("out");
     recover(&world.path("repo"), &world.path("identity"), &out);
     assert_same(&source, &out.join(source.strip_prefix("/").unwrap()));
