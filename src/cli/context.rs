@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::{Interrupt, Listener};
 use crate::base::time::Timestamp;
 use crate::cli::environment::{Base, Environment};

@@ -77,7 +77,10 @@ pub fn verdict(
     }
     if let Some((host, id)) = snapshot::parse_key(text) {
         return match keyring.meta_identities("verifying copies") {
-            Ok(_) => of(snapshot::decode(keyring, host, &id, body).is_ok()),
+            Ok(_) => match snapshot::decode(keyring, host, &id, body) {
+                Err(snapshot::SnapshotError::Unchecked { .. }) => Verdict::Unknown,
+                decoded => of(decoded.is_ok()),
+            },
             Err(_) => Verdict::Unknown,
         };
     }
