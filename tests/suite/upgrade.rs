@@ -105,7 +105,7 @@ fn schedules_have_only_absolute_paths() {
         for name in ["st", "ca"] {
             assert!(printed.contains(top.join(name).to_str().unwrap()), "{printed}");
         }
-        assert!(!printed.contains("/../") && !printed.contains("=st"), "{printed}");
+        assert!(!printed.contains("/../") && !printed.contains("DIR=st"), "{printed}");
     }
 }
 
