@@ -157,7 +157,7 @@ fn damage_that_check_finds_is_told_as_critical() {
     let told = hook.seen();
     assert_eq!((told.len(), &told[0]["severity"]), (1, &"critical".into()), "{told:?}");
     let body = told[0]["body"].as_str().unwrap();
-    for part in ["finding", "of damage", "\n- packs/", "loses /", "Type: lifeboat check --repo"] {
+    for part in ["finding", "of damage", "\n- packs/", "loses /", "Type: lifeboat repair --repo"] {
         assert!(body.contains(part), "{part}: {body}");
     }
 }
