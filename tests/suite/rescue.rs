@@ -566,14 +566,14 @@ fn a_lost_site_is_back_and_compared_after_two_commands() {
 }
 
 /// Runs a starter as it is written, with somebody who agrees to everything.
-fn carry_out(lost: &Lost, runbook: &str, inputs: &[&str]) -> String {
+fn carry_out(lost: &Lost, runbook: &str, inputs: &[&str], expected: i32) -> String {
     lost.site.ok(&["runbook", "init", runbook]);
     let mut words = vec!["runbook", "run", runbook];
     inputs.iter().for_each(|input| words.extend(["--input", input]));
     let mut child = lost.site.spawn(&words);
     let status = lost.site.attend(&mut child);
     let output = child.wait_with_output().unwrap();
-    assert_eq!(status, Some(0), "{}", String::from_utf8_lossy(&output.stderr));
+    assert_eq!(status, Some(expected), "{}", String::from_utf8_lossy(&output.stderr));
     lost.site.ok(&["runbook", "report"]).stdout
 }
 
@@ -583,7 +583,7 @@ fn the_starter_for_a_lost_site_brings_all_of_it_back_and_reports_what_was_compar
     let before = sums(&lost.server, &lost.path("data/app.db"));
     pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
     let target = format!("target={}", lost.path("new").display());
-    let report = carry_out(&lost, "full-site-loss", &[&target]);
+    let report = carry_out(&lost, "full-site-loss", &[&target], 0);
     lost.assert_back(&before);
     for part in
         ["Recovered after", "3 jobs restored, and everything", "2 database dumps", "(601", "Not compared: "]
@@ -603,12 +603,12 @@ fn the_starters_for_an_attack_and_for_one_host_bring_back_what_was_there() {
     fs::write(&file, fs::read_to_string(&file).unwrap() + more).unwrap();
     let target = |name: &str| format!("target={}", lost.path(name).display());
     pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
-    carry_out(&lost, "ransomware", &[&target("new"), "before=2099-01-01"]);
+    carry_out(&lost, "ransomware", &[&target("new"), "before=2099-01-01"], 0);
     lost.assert_back(&before);
     pg_ask(&lost.server.dir, "postgres", "DROP DATABASE shop");
     fs::remove_dir_all(lost.path("new/db1")).unwrap();
     fs::remove_dir_all(lost.path("state")).unwrap();
-    carry_out(&lost, "one-host", &[&target("new/db1"), "host=db1"]);
+    carry_out(&lost, "one-host", &[&target("new/db1"), "host=db1"], 0);
     lost.assert_back(&before);
 }
 
@@ -617,7 +617,7 @@ fn a_runbook_never_says_recovered_where_something_of_a_job_is_missing() {
     let Some(lost) = Lost::new() else { return };
     // The database is still there, and is not replaced.
     let target = format!("target={}", lost.path("new").display());
-    let report = carry_out(&lost, "one-host", &[&target, "host=db1"]);
+    let report = carry_out(&lost, "one-host", &[&target, "host=db1"], 3);
     assert!(
         report.contains("NOT everything was restored") && !report.contains("Recovered after"),
         "{report}"

@@ -152,7 +152,6 @@ mod tests {
     use crate::base::role::Role;
     use crate::base::time::Timestamp;
     use crate::repo::config::{ChunkerSpec, Config};
-    use crate::repo::delete;
     use crate::repo::evidence::{self, Audience, EVIDENCE_PREFIX, New};
     use crate::repo::keyring::Keyring;
     use crate::repo::slots::NewSlot;
