@@ -157,6 +157,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colours; NO_COLOR in the environment means never')
             [CompletionResult]::new('--passphrase', '--passphrase', [CompletionResultType]::ParameterName, 'Let a passphrase open it, in addition to the recipients')
             [CompletionResult]::new('--allow-unsafe-store', '--allow-unsafe-store', [CompletionResultType]::ParameterName, 'Has no effect')
+            [CompletionResult]::new('--no-next', '--no-next', [CompletionResultType]::ParameterName, 'Do not name the next command; `setup` runs it itself')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print one JSON document on standard output, and nothing else there')
             [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print only warnings and errors')
             [CompletionResult]::new('--quiet', '--quiet', [CompletionResultType]::ParameterName, 'Print only warnings and errors')

@@ -152,6 +152,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --color 'When to use colours; NO_COLOR in the environment means never'
             cand --passphrase 'Let a passphrase open it, in addition to the recipients'
             cand --allow-unsafe-store 'Has no effect'
+            cand --no-next 'Do not name the next command; `setup` runs it itself'
             cand --json 'Print one JSON document on standard output, and nothing else there'
             cand -q 'Print only warnings and errors'
             cand --quiet 'Print only warnings and errors'

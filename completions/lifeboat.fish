@@ -146,6 +146,7 @@ always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l passphrase -d 'Let a passphrase open it, in addition to the recipients'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l allow-unsafe-store -d 'Has no effect'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l no-next -d 'Do not name the next command; `setup` runs it itself'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -s v -l verbose -d 'More detail; repeat for more'
