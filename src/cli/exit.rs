@@ -5,7 +5,6 @@
 //! them by walking their sources.
 
 use std::error::Error;
-use std::fmt::Write as _;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -181,12 +180,13 @@ impl Failure {
     }
 
     pub fn for_people(&self) -> String {
-        let mut text = format!("lifeboat: {}\n", escape::lines(&self.message));
-        if let Some(hint) = &self.hint {
-            // Writing to a string cannot fail.
-            let _ = writeln!(text, "hint: {}", escape::lines(hint));
-        }
-        text
+        format!("lifeboat: {}\n", self.with_its_hint())
+    }
+
+    /// The message, and the hint on a line of its own.
+    pub fn with_its_hint(&self) -> String {
+        let hint = self.hint.as_ref().map(|hint| format!("\nhint: {}", escape::lines(hint)));
+        format!("{}{}", escape::lines(&self.message), hint.unwrap_or_default())
     }
 
     /// The document for standard output with `--json`.

@@ -169,9 +169,7 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
             opened.finish();
         }
         let failures = failures?;
-        let text =
-            |failure: &Failure| failure.for_people().trim_start_matches("lifeboat: ").trim_end().to_owned();
-        failures.iter().for_each(|failure| context.output.warn(&text(failure)));
+        failures.iter().for_each(|failure| context.output.warn(failure.with_its_hint().trim_end()));
         is_whole = failures.is_empty();
     }
     opened.finish();
