@@ -392,12 +392,13 @@ impl Run<'_> {
         let Context { repository, monitor, .. } = self.context;
         let Live { census, clearance, .. } = self.live()?;
         let ledger = census.visibility().ledger.clone();
+        let keeps_records = sweep::would_leave_bare_data(&self.context, &census, &clearance, &doomed)?;
         self.listed = census.into_listed();
         monitor.event(Event::Stage("deleting"));
         // Readers already ignore void snapshots, so the order of the two does not matter.
         let (swept, void) = repository.client().beside(
             || sweep::packs(&self.context, &clearance, &doomed, &|| self.is_late()),
-            || sweep::void_snapshots(&self.context, &clearance),
+            || if keeps_records { Ok(0) } else { sweep::void_snapshots(&self.context, &clearance) },
         );
         let (swept, void) = (swept?, void?);
         self.report.snapshots_deleted += void;

@@ -14,6 +14,7 @@ use crate::maintain::collect::Context;
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::live::Live;
 use crate::pack::reader::pack_name;
+use crate::repo::census::Census;
 use crate::repo::census::clearance::Clearance;
 use crate::repo::epoch::{self, Epoch};
 use crate::repo::forget::{self, Decision, DecisionKind};
@@ -79,6 +80,21 @@ pub fn dead_sessions(
         clearance.delete(context.repository.client(), std::slice::from_ref(key))?;
     }
     Ok(())
+}
+
+/// True if `clearance` covers every record while packs remain that are not `doomed`. Data without any record
+/// looks like the loss of all snapshots, so the records then wait for the collection that takes those packs.
+pub fn would_leave_bare_data(
+    context: &Context<'_>,
+    census: &Census,
+    clearance: &Clearance,
+    doomed: &HashSet<PackName>,
+) -> Result<bool, CollectError> {
+    if clearance.records().count() < census.stored().count() {
+        return Ok(false);
+    }
+    let packs = context.repository.client().list("packs/")?;
+    Ok(packs.iter().filter_map(|meta| pack_name(meta.key.as_str())).any(|name| !doomed.contains(&name)))
 }
 
 /// Deletes the snapshots that can never become valid again, and returns their number.

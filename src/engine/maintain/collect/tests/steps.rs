@@ -61,6 +61,25 @@ fn a_collection_waits_for_a_running_backup_and_the_next_one_goes_on() {
 }
 
 #[test]
+fn the_last_snapshot_forgotten_during_a_collection_leaves_no_data_without_a_record() {
+    let world = World::new();
+    let repository = world.plain();
+    let [old, last] = [1, 2].map(|content| world.back_up(&repository, &[content]).unwrap());
+    let running = repository.clone().begin_session("host", world.clock.now()).unwrap();
+    world.forget(&repository, old.id).unwrap();
+    assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, Ending::Waits);
+    running.0.abandon();
+    world.forget(&repository, last.id).unwrap();
+    // Only the packs of the old snapshot were condemned.
+    assert_eq!(world.collect(&repository, PATIENT).unwrap().packs_deleted, 2);
+    assert!(
+        world.count("snapshots/") > 0 && visible::list(&world.client(), world.keyring()).unwrap().is_empty()
+    );
+    assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, Ending::Done);
+    assert_eq!((world.count("packs/"), world.count("snapshots/")), (0, 0));
+}
+
+#[test]
 fn a_backup_that_was_overtaken_is_not_acknowledged_and_never_shown() {
     let world = World::new();
     let repository = world.plain();
