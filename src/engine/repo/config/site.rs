@@ -69,7 +69,8 @@ pub fn recognise(client: &Client, store: &dyn Store) -> Result<Site, StoreError>
         return Ok(Site::Repository(id));
     }
     let keys = place.names(KEYS_PREFIX)?;
-    let remains = place.remains()?;
+    // Lifeboat's names are half as long as restic's.
+    let remains = place.remains(|name| hex::decode::<16>(name).is_some())?;
     // A spare copy and key slots alone do not make another program's config a damaged one.
     if let Some(program) = place.program(config.as_ref(), &keys)?.filter(|_| remains.is_none()) {
         return Ok(Site::Foreign(program));
@@ -85,7 +86,7 @@ pub fn recognise(client: &Client, store: &dyn Store) -> Result<Site, StoreError>
             Site::Remains { folder: KEYS_PREFIX, objects }
         }
         (None, Some(_)) => Site::Occupied,
-        (None, None) if objects > 0 => Site::Unfinished { objects },
+        (None, None) if objects > 0 => place.remains(|_| true)?.unwrap_or(Site::Unfinished { objects }),
         (None, None) => Site::Vacant,
     })
 }
@@ -113,10 +114,10 @@ impl Reader<'_> {
         Ok(listed.iter().map(|meta| meta.key.split().1.to_owned()).collect())
     }
 
-    /// Snapshots, segments or packs with Lifeboat's names, which are half as long as restic's.
-    fn remains(&self) -> Result<Option<Site>, StoreError> {
+    /// Snapshots, segments or packs whose names count.
+    fn remains(&self, counts: fn(&str) -> bool) -> Result<Option<Site>, StoreError> {
         for folder in ["snapshots/", "index/", "packs/"] {
-            let objects = self.names(folder)?.iter().filter(|name| hex::decode::<16>(name).is_some()).count();
+            let objects = self.names(folder)?.iter().filter(|name| counts(name)).count();
             if objects > 0 {
                 return Ok(Some(Site::Remains { folder, objects }));
             }
