@@ -70,8 +70,10 @@ fn the_last_snapshot_forgotten_during_a_collection_leaves_no_data_without_a_reco
     assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, Ending::Waits);
     running.0.abandon();
     world.forget(&repository, last.id).unwrap();
-    // Only the packs of the old snapshot were condemned.
+    // Only the packs of the old snapshot were condemned, and a later backup holds up the next round.
+    let later = repository.clone().begin_session("host", world.clock.now()).unwrap();
     assert_eq!(world.collect(&repository, PATIENT).unwrap().packs_deleted, 2);
+    later.0.abandon();
     assert!(
         world.count("snapshots/") > 0 && visible::list(&world.client(), world.keyring()).unwrap().is_empty()
     );
