@@ -255,6 +255,28 @@ fn the_remedies_lead_out_of_damaged_records() {
 }
 
 #[test]
+fn the_remedies_lead_out_of_a_damaged_record_that_is_protected() {
+    let world = World::new();
+    fs::create_dir(world.path("data")).unwrap();
+    fs::write(world.path("data/a"), "a").unwrap();
+    ok(world.run(&["backup", "data"]));
+    ok(world.run(&["protect", "latest"]));
+    let record = world.objects("snapshots").remove(0);
+    ok(world.run(&["backup", "data"]));
+    fs::write(&record, "junk").unwrap();
+    let refused = world.run(&["forget", record.file_name().unwrap().to_str().unwrap()]);
+    assert!(refused.status == Some(2) && refused.stderr.contains("is protected"), "{refused:?}");
+    for (command, action) in [("prune", "release"), ("check", "forget")] {
+        let remedy = document(&world.run(&[command, "--json"]))["remedy"].clone();
+        assert_eq!(remedy["action"], action, "{remedy}");
+        let words = remedy["command"].as_array().unwrap().iter().skip(1).map(|word| word.as_str().unwrap());
+        ok(world.run(&words.collect::<Vec<_>>()));
+    }
+    ok(world.run(&["prune"]));
+    ok(world.run(&["check", "--read-data"]));
+}
+
+#[test]
 fn the_remedies_lead_out_of_damage_to_what_has_a_spare_copy() {
     let kinds =
         ["config", "slot", "certificate", "renewal", "generations", "epoch", "old epoch", "list", "decision"];

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use crate::base::error_kind::ErrorKind;
+use crate::base::ids::SnapshotId;
 use crate::base::role::Role;
 use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::choosing::{FilterArgs, select};
@@ -43,8 +45,16 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     }
     let repository = opening::changing(context, None, Role::Maintainer, "protecting snapshots")?;
     let (client, keyring) = (repository.client(), repository.keyring());
-    let chosen = select(context, &repository, &args.snapshots, &FilterArgs::default())?;
-    let snapshots: Vec<_> = chosen.snapshots.iter().map(|snapshot| snapshot.id).collect();
+    let snapshots: Vec<SnapshotId> =
+        match select(context, &repository, &args.snapshots, &FilterArgs::default()) {
+            Ok(chosen) => chosen.snapshots.iter().map(|snapshot| snapshot.id).collect(),
+            // A snapshot that cannot be read is released by its whole id, or it could never be forgotten.
+            Err(failure) if args.release && failure.kind() == ErrorKind::Damage => {
+                let ids = args.snapshots.iter().map(|name| SnapshotId::parse(&name.to_string()));
+                ids.collect::<Option<_>>().ok_or(failure)?
+            }
+            Err(failure) => return Err(failure),
+        };
     let new = if args.release {
         Decisions::read(client, keyring)?.undo(DecisionKind::Protect, &snapshots)
     } else {

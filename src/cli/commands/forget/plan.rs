@@ -270,6 +270,12 @@ fn named(
     let (client, keyring) = (repository.client(), repository.keyring());
     let mut plans = Vec::new();
     let filter = Filter { machine: repository.machine_id(), ..Filter::default() };
+    // Only the whole id names a snapshot that cannot be read.
+    let refuse_protected = |id: SnapshotId, name: String| {
+        let refusal = Failure::usage(format!("snapshot {name} is protected"))
+            .hint(format!("`lifeboat protect {name} --release` removes the protection"));
+        if protected.contains(&id) { Err(refusal) } else { Ok(()) }
+    };
     for name in &args.names {
         let parsed = parse_snapshot(name).map_err(Failure::usage)?;
         let chosen = choose(client, keyring, &parsed, &filter, now);
@@ -281,6 +287,7 @@ fn named(
             }
             (Ok(chosen), _) => chosen.snapshot,
             (Err(error), Some(id)) if error.kind() == ErrorKind::Damage => {
+                refuse_protected(id, id.to_string())?;
                 let why = "named; it cannot be read".into();
                 let verdicts = vec![Verdict { id, is_forgotten: true, why }];
                 plans.push(GroupPlan { group: Group::default(), verdicts, simulated: None });
@@ -291,11 +298,7 @@ fn named(
             }
             (Err(error), _) => return Err(error.into()),
         };
-        if protected.contains(&found.id) {
-            let short = found.id.short();
-            return Err(Failure::usage(format!("snapshot {short} is protected"))
-                .hint(format!("`lifeboat protect {short} --release` removes the protection")));
-        }
+        refuse_protected(found.id, found.id.short())?;
         let verdicts = vec![Verdict { id: found.id, is_forgotten: true, why: "named".into() }];
         let (job, host, sources) = (found.job.clone(), found.host.clone(), found.sources.clone());
         plans.push(GroupPlan {

@@ -36,8 +36,8 @@ pub fn check_snapshots(
                 findings.withheld = Some(error.kind());
             }
             (Err(error), Standing::Unreadable) => {
-                let finding =
-                    findings.damage("snapshot-damaged", key, chain(error), Remedy::forget(entry.id));
+                let remedy = census.remedy_for_unreadable(entry.id);
+                let finding = findings.damage("snapshot-damaged", key, chain(error), remedy);
                 findings.loses_snapshot(finding, &entry.id.to_string());
             }
             _ => {}

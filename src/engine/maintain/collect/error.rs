@@ -34,7 +34,7 @@ pub enum CollectError {
     #[error(transparent)]
     Snapshots(Box<SnapshotError>),
     #[error("nothing is collected while snapshot {id} cannot be read: the data it needs is unknown")]
-    Snapshot { id: SnapshotId, source: Box<SnapshotError> },
+    Snapshot { id: SnapshotId, remedy: Remedy, source: Box<SnapshotError> },
     #[error("nothing is collected while {key} cannot be read ({what}): it may undelete a snapshot")]
     Decision { key: String, what: String },
     #[error("nothing is collected while segment {name} of the index cannot be read ({what})")]
@@ -118,7 +118,7 @@ impl CollectError {
             CollectError::Revoked { .. } => Remedy::DeleteRevoked,
             CollectError::Junk { .. } => Remedy::None,
             _ if self.kind() != ErrorKind::Damage => Remedy::None,
-            CollectError::Snapshot { id, .. } => Remedy::forget(*id),
+            CollectError::Snapshot { remedy, .. } => remedy.clone(),
             CollectError::Repack(_) => Remedy::ReadData,
             _ => Remedy::Repair,
         }

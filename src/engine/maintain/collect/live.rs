@@ -69,9 +69,10 @@ fn refused(refusal: Refusal, census: Census) -> CollectError {
         Refusal::Decision { key, what } => CollectError::Decision { key, what },
         Refusal::Lost { count } => CollectError::Lost { count },
         Refusal::Unreadable { id } => {
+            let remedy = census.remedy_for_unreadable(id);
             let mut entries = census.into_listed().into_iter().filter(|entry| entry.id == id);
             match entries.find_map(|entry| entry.snapshot.err()) {
-                Some(source) => CollectError::Snapshot { id, source: Box::new(source) },
+                Some(source) => CollectError::Snapshot { id, remedy, source: Box::new(source) },
                 None => CollectError::Lost { count: 1 },
             }
         }

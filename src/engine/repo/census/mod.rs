@@ -18,6 +18,7 @@ use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::repo::census::loss::{Loss, Trace};
 use crate::repo::census::records::Records;
 use crate::repo::damage::KnownDamage;
+use crate::repo::remedy::Remedy;
 use crate::repo::remembered::Head;
 use crate::repo::snapshot::{Listed, Snapshot};
 use crate::repo::visible::Visibility;
@@ -103,6 +104,16 @@ impl Census {
     /// never finished, or all records are lost.
     pub fn is_bare(&self) -> bool {
         self.evidence.listed.is_empty() && self.visibility().epoch.doomed.is_none()
+    }
+
+    /// The next step towards giving up the unreadable snapshot `id`. A protection would outlast a `forget`.
+    pub fn remedy_for_unreadable(&self, id: SnapshotId) -> Remedy {
+        let Visibility { epoch, decisions, .. } = self.visibility();
+        if decisions.protected(epoch.time).contains_key(&id) {
+            Remedy::Release { snapshot: id }
+        } else {
+            Remedy::forget(id)
+        }
     }
 
     pub fn visibility(&self) -> &Visibility {
