@@ -1,4 +1,4 @@
-"""Measures lifeboat beside restic, borg and rustic, on the same data in the same run.
+"""Measures lifeboat beside restic, bupstash, kopia, borg and rustic, on the same data in the same run.
 
     python3 benches/compare.py --work DIR --lifeboat target/release/lifeboat [--corpus kernel,small]
 
@@ -11,17 +11,17 @@ local disk and does a
     second     backup of version 2 (the same path; left out where a corpus has one version)
     restore    of the latest snapshot into an empty directory
 
-All use their defaults, except that borg is told zstd level 3, which is what restic's `auto` and rustic take
-by themselves. Every command opens the repository with a passphrase, whose deliberately slow derivation is
-part of the time (restic some 0.7 s, rustic and borg 0.3 s where this was written); with `--identity` lifeboat
-opens it by an age identity. The page cache is warm for everyone, and `sync` runs before every clock. A result
+All use their defaults, except that borg and kopia are told to compress with zstd, as the others do by
+themselves. Every command opens the repository with a passphrase, whose deliberately slow derivation is part of
+the time and of the memory. Only bupstash has a key file instead; with `--identity` so has lifeboat, and the tool
+`passphrase` is lifeboat without it. The tool `before` is another build of lifeboat. The page cache is warm for everyone, and `sync` runs before every clock. A result
 counts only if it is right: the first restore of every tool is compared with the source, entry by entry and
 byte by byte, and a difference ends the run.
 
 Beside the tools stand limits, which do less than a backup must: reading all, copying, walking, and an archive
 without deduplication or encryption. The table shows medians, and the median over the rounds of peer ÷
 reference, where the reference is lifeboat, or the first tool if it is not among them: above 1, the reference
-is faster or smaller. Peak memory is the largest resident set of a process of the command; CPU counts all of
+is faster or smaller. The last column has the best peer of each round. Peak memory is the largest resident set of a process of the command; CPU counts all of
 them. The resident set includes the program's own code; GNU time must be installed to measure it.
 
 `--history 100` measures something else: so many backups of a tree that changes a little before each, forgetting the
@@ -29,7 +29,8 @@ older half of them, and freeing their space, until at most 5 % of what is left i
 backups, peak memory is the largest.
 
 Peers are searched in DIR/bin and on the PATH and installed into DIR otherwise: restic by apt-get, borg by pip
-in a virtual environment, rustic by cargo. `--program restic=PATH` names another. Only one computer is
+in a virtual environment, rustic and bupstash (which needs libsodium-dev) by cargo. `--program restic=PATH` names
+another; kopia and `before` take part only if they are named so. Only one computer is
 measured: no network, no object store.
 """
 
@@ -60,6 +61,7 @@ class Tool:
     """A backup program on one repository. `area` holds all it writes: repository, cache, home."""
 
     kept = 1  # Snapshots that are left after forgetting.
+    is_exact = True  # Whether it restores the source at its whole path, with its times.
 
     def __init__(self, program, area):
         self.program = str(program)
@@ -80,6 +82,9 @@ class Tool:
     def commands(self):
         """The command lines of init, of a backup and of a restore, in that order."""
         raise NotImplementedError
+
+    def prepare(self) -> None:
+        """What `init` leaves to be done."""
 
 
 class Lifeboat(Tool):
@@ -148,7 +153,43 @@ class Rustic(Tool):
         }
 
 
-TOOLS = {"lifeboat": Lifeboat, "restic": Restic, "borg": Borg, "rustic": Rustic}
+class Bupstash(Tool):
+    is_exact = False
+
+    def commands(self, source: Path, name: str, target: Path) -> dict[str, list[object]]:
+        self.environment |= {"BUPSTASH_REPOSITORY": str(self.repository), "BUPSTASH_KEY": str(self.area / "key")}
+        return {
+            "init": ["init"],
+            "backup": ["put", f"step={name}", source],
+            "restore": ["restore", "--into", target, f"step={name}"],
+        }
+
+    def prepare(self) -> None:
+        corpora.run(self.program, "new-key", "-o", self.area / "key")
+
+
+class Kopia(Tool):
+    is_exact = False
+
+    def commands(self, source: Path, name: str, target: Path) -> dict[str, list[object]]:
+        self.environment |= {"KOPIA_PASSWORD": PASSPHRASE, "KOPIA_CHECK_FOR_UPDATES": "false"}
+        return {
+            "init": ["repository", "create", "filesystem", "--path", self.repository],
+            "backup": ["snapshot", "create", "--no-progress", source],
+            "restore": ["snapshot", "restore", "--no-progress", source, target],
+        }
+
+    def prepare(self) -> None:
+        words = [self.program, "policy", "set", "--global", "--compression", "zstd"]
+        subprocess.run(words, check=True, env=self.environment, capture_output=True)
+
+
+class WithPassphrase(Lifeboat):
+    identity = False
+
+
+OWN = {"lifeboat": Lifeboat, "before": Lifeboat, "passphrase": WithPassphrase}
+TOOLS = OWN | {"restic": Restic, "bupstash": Bupstash, "kopia": Kopia, "borg": Borg, "rustic": Rustic}
 LIMITS = {
     "cat": 'find "$1" -type f -print0 | xargs -0 cat > /dev/null',
     "tar|zstd": 'tar -cf - -C "$1" . | zstd -q -3 -T0 > "$2"',
@@ -174,8 +215,10 @@ def install(name, work):
             own.symlink_to(work / "borg/bin/borg")
         elif name == "rustic":
             corpora.run("cargo", "install", "rustic-rs", "--locked", "--no-default-features", "--root", work)
+        elif name == "bupstash":
+            corpora.run("cargo", "install", "bupstash", "--locked", "--root", work)
         else:
-            sys.exit("name the program with --lifeboat PATH")
+            sys.exit(f"name the program with --program {name}=PATH")
     return own
 
 
@@ -204,6 +247,12 @@ def measure(command, log, environment=None, directory=None):
     }
 
 
+def touch_memory(size: int) -> None:
+    """Uses and frees `size` bytes. A virtual machine may hand idle memory back to its host; a tool that writes to a tmpfs would wait for it."""
+    memory = b"x" * size
+    del memory
+
+
 def stored_bytes(path):
     """Length of all files, as a bill for storage would count them."""
     return sum(entry.lstat().st_size for entry in path.rglob("*") if entry.is_file())
@@ -219,7 +268,7 @@ def same_bytes(one, other):
                 return True
 
 
-def difference(source, restored):
+def difference(source, restored, with_times=True):
     """The first path whose type, mode, time, target or contents differ, or None."""
     one, other = os.lstat(source), os.lstat(restored)
     if one.st_mode != other.st_mode:
@@ -228,7 +277,7 @@ def difference(source, restored):
         return None if os.readlink(source) == os.readlink(restored) else f"{restored}: another target"
     if stat.S_ISREG(one.st_mode):
         # Borg keeps no more than microseconds on some systems.
-        if one.st_size != other.st_size or one.st_mtime_ns // 1000 != other.st_mtime_ns // 1000:
+        if one.st_size != other.st_size or (with_times and one.st_mtime_ns // 1000 != other.st_mtime_ns // 1000):
             return f"{restored}: another size or time"
         return None if same_bytes(source, restored) else f"{restored}: other contents"
     if stat.S_ISDIR(one.st_mode):
@@ -236,7 +285,7 @@ def difference(source, restored):
         if names != sorted(os.listdir(restored)):
             return f"{restored}: other entries"
         for name in names:
-            found = difference(os.path.join(source, name), os.path.join(restored, name))
+            found = difference(os.path.join(source, name), os.path.join(restored, name), with_times)
             if found:
                 return found
     return None
@@ -252,10 +301,13 @@ def one_turn(tool, corpus, log, verify):
 
     def step(kind, name, directory=None):
         command = [tool.program, *tool.commands(corpus.path, name, out)[kind]]
+        if kind == "restore" or name in ("first", "second"):
+            touch_memory(corpus.size() + (300 << 20))
         return measure(command, log, tool.environment, directory)
 
     corpus.switch(1)
     result["init"] = step("init", "init")
+    tool.prepare()
     archive = "first"
     for archive in ["first", "nochange"] + ["second"] * (2 in corpus.versions):
         if archive == "second":
@@ -264,7 +316,8 @@ def one_turn(tool, corpus, log, verify):
         result[archive]["repository_bytes"] = stored_bytes(tool.repository)
     result["restore"] = step("restore", archive, out)
     if verify:
-        found = difference(corpus.path, out / corpus.path.relative_to("/"))
+        restored = out / corpus.path.relative_to("/") if tool.is_exact else out
+        found = difference(corpus.path, restored, tool.is_exact)
         if found:
             sys.exit(f"{tool.program} restored another tree: {found}")
     shutil.rmtree(tool.area)
@@ -349,8 +402,8 @@ def table(name, rounds, tools):
     """The figures of one corpus in Markdown."""
     reference, peers = tools[0], tools[1:]
     lines = [f"\n### {name}, {len(rounds)} round(s)\n"]
-    lines.append(f"| | {' | '.join(tools)} | {' | '.join(f'{peer} ÷ {reference}' for peer in peers)} |")
-    lines.append("|---|" + "--:|" * (len(tools) + len(peers)))
+    lines.append(f"| | {' | '.join(tools)} | {' | '.join(f'{peer} ÷ {reference}' for peer in peers)} | best |")
+    lines.append("|---|" + "--:|" * (len(tools) + len(peers) + 1))
     for step, what in ROWS:
         series = {tool: [turn[tool][step][what] for turn in rounds if step in turn[tool]] for tool in tools}
         if not series[reference]:
@@ -359,6 +412,9 @@ def table(name, rounds, tools):
         for peer in peers:
             ratios = [theirs / ours for theirs, ours in zip(series[peer], series[reference])]
             cells.append(f"{statistics.median(ratios):.2f}")
+        others = [series[peer] for peer in peers if peer not in OWN] or [series[reference]]
+        best = statistics.median(min(theirs) / ours for ours, *theirs in zip(series[reference], *others, strict=True))
+        cells.append(f"{best:.2f}")
         lines.append(f"| {step} {what.split('_')[0]} | {' | '.join(cells)} |")
     lines.append(f"\nLimits on version 1, and the median of limit ÷ a step of {reference}:\n")
     for limit, step in {"tar|zstd": "first", "cat": "first", "find": "nochange", "cp -a": "restore"}.items():
@@ -375,7 +431,7 @@ def arguments():
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=raw)
     parser.add_argument("--work", type=Path, required=True, help="for corpora, peers and repositories")
     parser.add_argument("--corpus", default=",".join(corpora.ALL), help="a list (default: %(default)s)")
-    parser.add_argument("--tool", default=",".join(TOOLS), help="a list (default: %(default)s)")
+    parser.add_argument("--tool", help=f"a list of {', '.join(TOOLS)} (default: all that need no program to be named)")
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--history", type=int, metavar="N", help="measure the life of a repository with N backups instead")
     parser.add_argument("--files", type=int, default=3000, help="in the tree of --history (default: %(default)s)")
@@ -384,13 +440,17 @@ def arguments():
     parser.add_argument("--identity", action="store_true", help="open lifeboat by an age identity")
     parser.add_argument("--json", type=Path, metavar="FILE", help="every single measurement, with versions")
     options = parser.parse_args()
+    options.program = dict(word.split("=", 1) for word in options.program)
+    usual = ["lifeboat", "restic", "borg", "rustic", *([] if options.history else ["bupstash"]), *options.program]
+    options.tool = options.tool or ",".join(dict.fromkeys(usual))
+    if options.history and {"bupstash", "kopia"} & set(options.tool.split(",")):
+        parser.error("--history does not know bupstash and kopia")
     for chosen, known in ((options.corpus, corpora.ALL), (options.tool, TOOLS)):
         unknown = set(chosen.split(",")) - set(known)
         if unknown:
             parser.error(f"unknown: {', '.join(unknown)}; there are {', '.join(known)}")
-    options.program = dict(word.split("=", 1) for word in options.program)
     if options.lifeboat:
-        options.program["lifeboat"] = options.lifeboat
+        options.program["lifeboat"] = options.program["passphrase"] = options.lifeboat
     options.work = options.work.resolve()
     return options
 

@@ -11,6 +11,7 @@ by `apt-get` and `debootstrap`, the others are generated. Making `image` needs r
 """
 
 import argparse
+import functools
 import os
 import pwd
 import random
@@ -75,6 +76,11 @@ class Corpus:
         # Borg never trusts the newest file of a backup to be unchanged. A tree whose only file is the payload
         # would be read again each time, which says nothing about the tool: this file takes that place.
         (self.path / "newest").write_text(f"{version}\n")
+
+    @functools.cache
+    def size(self) -> int:
+        """About how much space a version takes."""
+        return int(subprocess.run(["du", "-sk", self.path], check=True, capture_output=True).stdout.split()[0]) << 10
 
     def make(self):
         raise NotImplementedError
@@ -263,7 +269,14 @@ class Small(Corpus):
         self.file(number, version, base).write_text("".join(lines)[:size])
 
 
-ALL = {"kernel": Kernel, "random": Random, "image": Image, "postgres": Postgres, "small": Small}
+class Flat(Small):
+    """The same files in one directory."""
+
+    def file(self, number: int, version: int, base: Path) -> Path:
+        return base / f"note-{number:06}.txt"
+
+
+ALL = {"kernel": Kernel, "random": Random, "image": Image, "postgres": Postgres, "small": Small, "flat": Flat}
 
 
 def main():

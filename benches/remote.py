@@ -272,7 +272,7 @@ class Remote:
 
     def command(self, what, source, target, kept=1):
         """The command line; `kept` snapshots are left after forgetting."""
-        if self.name == "lifeboat":
+        if self.name in compare.OWN:
             where = ["--repo", f"s3://{BUCKET}/{self.prefix}?endpoint={self.endpoint}&path-style=true&region=us-east-1"]
             words = {"init": ["init"], "backup": ["backup", source], "restore": ["restore", "latest", "--target", target],
                      "forget": ["forget", "--keep-last", kept, "--force", "--max-forget", "100%"], "prune": ["prune", "--max-unused", "5%"]}  # fmt: skip
@@ -385,7 +385,7 @@ def main():
     wanted = [name for name, word in zip(sources, ("file", "small")) if word in options.source.split(",")]
     sources = {name: sources[name] for name in wanted}
     wanted = options.tool.split(",")
-    programs = {"lifeboat": options.lifeboat.absolute()}
+    programs = {"lifeboat": options.lifeboat.absolute()} | dict(word.split("=", 1) for word in options.program)
     tools = {name: programs.get(name) or compare.install(name, options.work) for name in wanted}
     weed = Weed(options.weed, options.work / "remote/weed")
     everything = {}
