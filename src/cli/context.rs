@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::base::budget::Budget;
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::{Interrupt, Listener};
 use crate::base::time::Timestamp;
@@ -32,6 +33,7 @@ use crate::store::tuning::{Notice, Rates, Tuning};
 use crate::store::{self, Store};
 use crate::sys::signal;
 use crate::sys::terminal;
+use crate::sys::{memory, table};
 use crate::text::format;
 
 #[derive(Debug)]
@@ -380,8 +382,12 @@ impl Context {
         Ok(paths)
     }
 
-    pub fn memory_limit(&self) -> Result<Option<u64>, Failure> {
-        Ok(self.global.memory_limit.or(self.settings()?.defaults.memory_limit))
+    /// Sets the memory that the process may use from here on, and where large tables go.
+    pub fn limit_memory(&self) -> Result<(), Failure> {
+        let asked = self.global.memory_limit.or(self.settings()?.defaults.memory_limit);
+        Budget::new(asked.filter(|bytes| *bytes > 0).unwrap_or_else(memory::fair_bytes)).apply();
+        self.cache_dir().into_iter().for_each(table::allow_in);
+        Ok(())
     }
 }
 

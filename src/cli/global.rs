@@ -61,7 +61,11 @@ pub struct GlobalArgs {
     #[arg(long, global = true, value_name = "DIR")]
     pub state_dir: Option<PathBuf>,
 
-    /// Use about this much memory for fetching when restoring from an object store, such as 512M
+    /// Stay within this much memory, such as 128M
+    ///
+    /// Buffers, caches and the number of threads follow from it, and a large restore keeps its plan in the
+    /// cache directory. The default is a quarter of the machine's memory, or three quarters of the limit of
+    /// the process's control group if that is less. `lifeboat man memory` says what a limit does not cover.
     #[arg(long, global = true, value_name = "SIZE", value_parser = parse_size)]
     pub memory_limit: Option<u64>,
 

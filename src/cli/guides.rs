@@ -46,6 +46,7 @@ pub const GUIDES: &[Guide] = guides![
     "copies",
     "checks",
     "file-systems",
+    "memory",
     "notifications",
     "monitoring",
     "scheduling",

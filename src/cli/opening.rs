@@ -25,6 +25,7 @@ use crate::repo::config::{Config, ConfigError};
 use crate::repo::copies;
 use crate::repo::open::{LocalPaths, OpenError, Repository, check_fingerprint};
 use crate::repo::pin::Known;
+use crate::repo::prefetch::{self, Purpose};
 use crate::repo::revoke;
 use crate::repo::slots::SlotError;
 use crate::repo::slots::export::{Exported, is_export};
@@ -79,6 +80,7 @@ pub fn prompts() -> Arc<dyn Prompts> {
 
 /// The store of `choice`, or the set of its replicas; created if `create` is set.
 pub fn store(context: &Context, choice: &RepositoryChoice, create: bool) -> Result<Client, Failure> {
+    context.limit_memory()?;
     if !choice.replicas.is_empty() {
         return replicas::open(context, choice, create);
     }
@@ -202,6 +204,16 @@ pub fn repository(context: &Context, job: Option<&JobSettings>, role: Role) -> R
     chosen(context, &context.repository(job)?, context.local_paths()?, role)
 }
 
+/// Like [`repository`], and asks early for what a backup or a restore reads first.
+pub fn repository_for(
+    context: &Context,
+    job: Option<&JobSettings>,
+    purpose: Purpose,
+) -> Result<Repository, Failure> {
+    let role = if purpose == Purpose::Restore { Role::Restorer } else { Role::Writer };
+    chosen_for(context, &context.repository(job)?, context.local_paths()?, role, purpose)
+}
+
 /// Opens the chosen repository with a key of at least `role`. `doing` names the operation in errors.
 pub fn able(
     context: &Context,
@@ -296,14 +308,26 @@ pub fn chosen(
     paths: LocalPaths,
     role: Role,
 ) -> Result<Repository, Failure> {
-    let (client, config) = in_use(context, choice)?;
-    let config = match config {
+    chosen_for(context, choice, paths, role, Purpose::Other)
+}
+
+fn chosen_for(
+    context: &Context,
+    choice: &RepositoryChoice,
+    paths: LocalPaths,
+    role: Role,
+    purpose: Purpose,
+) -> Result<Repository, Failure> {
+    let client = store(context, choice, false)?;
+    prefetch::beside_config(&client, &paths.state, role);
+    let config = match replicas::load_config(&client) {
         Ok(config) => config,
         Err(error) => return without_config(context, choice, client, paths, &error),
     };
     let pinned = choice.fingerprint.as_deref();
     // Before asking for a passphrase, make sure that this is the right repository.
     check_fingerprint(&client, &config, pinned, &paths)?;
+    prefetch::beside_key(&client, &paths.state, &config, purpose);
     let repository = if choice.identity_files.is_empty()
         && matches!(choice.passphrase, None | Some(PassphraseSource::Terminal))
     {

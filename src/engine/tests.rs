@@ -21,6 +21,7 @@ use crate::backup::Context;
 use crate::backup::options::{BackupOptions, Source};
 use crate::backup::prepare::prepare;
 use crate::backup::run::backup;
+use crate::base::budget::Budget;
 use crate::base::monitor::{Interrupt, Silent};
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
@@ -463,7 +464,11 @@ fn a_restore_from_a_distant_store_asks_for_each_pack_once() {
     run.back_up().unwrap();
     let recording = RecordingStore::new(Arc::new(run.faulty.clone()));
     run.client = Client::new(Arc::new(recording.clone())).unwrap();
-    let target = run.restore_with("one", |indexed| indexed.expect_all_trees(), |one| one.from_afar(None));
+    let target = run.restore_with(
+        "one",
+        |indexed| indexed.expect_all_trees(),
+        |one| one.from_afar(Budget::of_process()),
+    );
     assert!(run.is_right(&target.unwrap()));
     let mut asked: BTreeMap<String, (usize, u64)> = BTreeMap::new();
     for operation in recording.operations().iter().filter(|one| one.key.starts_with("packs/")) {

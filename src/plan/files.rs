@@ -3,6 +3,7 @@
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
+use crate::base::budget::Budget;
 use crate::base::limits;
 use crate::base::monitor::{Interrupt, Silent};
 use crate::browse::reading::Reading;
@@ -64,14 +65,8 @@ pub fn make_directory(root: &str, files: &Files) -> SysResult<()> {
     Target::create(Path::new(root))?.make_dirs(&names).map(drop)
 }
 
-/// The options for restoring `files` from `indexed`, within roughly `memory_limit` bytes if set.
-pub fn options(
-    root: &str,
-    files: &Files,
-    state_dir: &Path,
-    indexed: &IndexedRepository,
-    memory_limit: Option<u64>,
-) -> RestoreOptions {
+/// The options for restoring `files` from `indexed`.
+pub fn options(root: &str, files: &Files, state_dir: &Path, indexed: &IndexedRepository) -> RestoreOptions {
     let options = RestoreOptions {
         selection: Selection {
             subpath: files.from.as_ref().map(|path| bytes_of(path).to_vec()),
@@ -101,7 +96,7 @@ pub fn options(
     };
     match indexed.repository().client().store().blocking() {
         Some(_) => options,
-        None => options.from_afar(memory_limit),
+        None => options.from_afar(Budget::of_process()),
     }
 }
 

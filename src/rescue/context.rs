@@ -21,7 +21,6 @@ pub struct Context<'a> {
     /// The directory for journals and restored files.
     pub scratch: &'a Path,
     pub safeguards: &'a Safeguards,
-    pub memory_limit: Option<u64>,
     pub sample: Option<Sample>,
     pub operator: &'a dyn Operator,
     pub monitor: &'a dyn Monitor,
@@ -41,7 +40,6 @@ impl Context<'_> {
             state_dir: self.scratch,
             history: &[],
             now: self.clock.now(),
-            memory_limit: self.memory_limit,
             monitor: self.monitor,
             interrupt: self.interrupt,
         })

@@ -46,7 +46,6 @@ pub fn applied(context: &Context<'_>, plan: &Plan, options: &Options) -> Result<
         indexed: context.indexed,
         state_dir: context.scratch,
         safeguards: context.safeguards,
-        memory_limit: context.memory_limit,
         operator: context.operator,
         monitor: context.monitor,
         interrupt: context.interrupt,
@@ -69,7 +68,7 @@ pub fn examine(
     let found = visible::find(repository.client(), repository.keyring(), &step.snapshot.to_string());
     let snapshot = found.map_err(PlanError::Snapshot)?;
     let root = &plan.content.target.root;
-    let mut options = files::options(root, files, context.scratch, context.indexed, None);
+    let mut options = files::options(root, files, context.scratch, context.indexed);
     if plan.content.target.kind == TargetKind::RunningSystem {
         let source = RepositorySource::new(context.indexed).map_err(PlanError::from)?;
         let origin = origin_of(&snapshot).map_err(PlanError::from)?;

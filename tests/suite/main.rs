@@ -7,6 +7,7 @@
 //! - `command_line`: how the program ends, whatever is typed
 //! - `fidelity`: what is backed up comes back as it was
 //! - `backup`: what is read, what is stored, what ends a backup
+//! - `memory`: with the least memory, the same snapshots are made and the same trees come back
 //! - `sources`: sources inside each other, behind links and mounts, without a true length, or gone
 //! - `file_systems`: sticks, shares and mounts with other habits, as sources, targets and repositories
 //! - `jobs`: which jobs are run, what happens around them, and who hears of a failure
@@ -123,6 +124,7 @@ mod life;
 mod lines;
 mod machine;
 mod mass_change;
+mod memory;
 mod monitors;
 mod monitors_agree;
 mod mount;

@@ -70,7 +70,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         Shown::One(snapshot, _) => Some(snapshot.id),
     };
     let point = MountPoint::prepare(&absolute(&args.directory), context)?;
-    let options = Options { allows_others: args.allow_other, memory_limit: context.memory_limit()? };
+    let options = Options { allows_others: args.allow_other };
     let mounted = mount(indexed, shown, &point.path, options).map_err(failure)?;
     let directory = escape::path(&point.path);
     let document = object! { schema: "lifeboat.mount/1", directory: &directory, snapshot };

@@ -11,6 +11,7 @@ use std::path::{Component, Path, PathBuf};
 
 use clap::builder::{OsStringValueParser, TypedValueParser};
 
+use crate::base::budget::Budget;
 use crate::base::monitor::Silent;
 use crate::base::role::Role;
 use crate::browse::reading::Reading;
@@ -23,6 +24,7 @@ use crate::cli::values::{OwnerMap, SnapshotPath, Words, one_of, parse_owner_map,
 use crate::cli::warm_up::ColdArgs;
 use crate::cli::{choosing, guarding, opening, replicas, warm_up};
 use crate::repo::attachment::DIRECTORY;
+use crate::repo::prefetch::Purpose;
 use crate::repo::snapshot::Snapshot;
 use crate::restore::execute::execute;
 use crate::restore::guard::{Guards, idle_excludes};
@@ -265,7 +267,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 
 fn restore(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
-    let repository = opening::able(context, None, Role::Restorer, "restoring files")?;
+    let repository = opening::repository_for(context, None, Purpose::Restore)?;
+    repository.keyring().need(Role::Restorer, "restoring files")?;
     let indexed = repository.load_index()?;
     let reading = Reading { repository: &indexed, monitor: &Silent, interrupt, threads: 1 };
     let choose = if args.in_place { choosing::choose_own } else { choosing::choose };
@@ -286,7 +289,7 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     }
     let mut options = options(args, indexed.repository().state_dir(), &snapshot);
     if indexed.repository().client().store().blocking().is_none() {
-        options = options.from_afar(context.memory_limit()?);
+        options = options.from_afar(Budget::of_process());
     }
     if options.selection.subpath.is_none() && options.selection.include.is_empty() {
         indexed.expect_all_trees();

@@ -69,7 +69,7 @@ keys! {
         cache_dir: Option<PathBuf>,
         /// The directory for pinned fingerprints and journals.
         state_dir: Option<PathBuf>,
-        /// Approximate memory limit for a restore from an object store.
+        /// The memory to stay within; by default a quarter of the machine's.
         memory_limit: Option<u64>,
         /// The zstd level.
         compression: Option<i32> = COMPRESSION,

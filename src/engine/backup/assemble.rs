@@ -18,12 +18,12 @@ use crate::backup::assemble::rescans::Rescans;
 use crate::backup::entries::EntryMaker;
 use crate::backup::error::BackupError;
 use crate::backup::feeder::slot;
-use crate::backup::frames::{Frame, Node, old_record};
+use crate::backup::frames::{Frame, Node};
 use crate::backup::notes::Notes;
 use crate::backup::options::BackupOptions;
 use crate::backup::pieces::Slot;
 use crate::backup::storer::Storer;
-use crate::backup::trees::{Encoded, EntrySlot, EntryState, TreeJob};
+use crate::backup::trees::{Encoded, EntrySlot, EntryState, Slots, TreeJob};
 use crate::backup::worker::{Done, FileJob, Job};
 use crate::base::monitor::Interrupt;
 use crate::base::time::Clock;
@@ -131,7 +131,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         while let Some(frame) = frames.last_mut() {
             self.check()?;
             self.attach(frame);
-            match frame.scanned.entries.pop_front() {
+            match frame.scanned.next_entry() {
                 Some(found) => {
                     if let Some(deeper) = self.entry(frame, found)? {
                         frame.scanned.dir.rest();
@@ -227,8 +227,8 @@ impl<'c> Assembler<'_, '_, 'c> {
             left_out.rules = self.context.walk.filter().kept();
         }
         let node = self.begin(parent, path, entry, key, left_out, old_line);
-        let old = self.nodes[&node].old.as_ref().map(|old| old.entries().collect()).unwrap_or_default();
-        Frame { node, scanned, old, old_at: 0 }
+        let old = self.nodes[&node].old.as_ref().map(|old| old.entries()).unwrap_or_default();
+        Frame { node, scanned, old }
     }
 
     /// Creates the node of a directory whose entries have not been visited yet, and returns its number.
@@ -247,7 +247,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             && left_out.encode(&mut line).is_ok()
             && old.as_ref().is_some_and(|old| old.left_out == line);
         // The walk through the directory itself counts as one pending entry.
-        let (slots, pending) = (Vec::new(), 1);
+        let (slots, pending) = (Slots::default(), 1);
         let node = Node { parent, path, entry, key, slots, left_out, pending, old, same, old_line };
         let number = self.next_node;
         self.next_node += 1;
@@ -258,7 +258,8 @@ impl<'c> Assembler<'_, '_, 'c> {
     /// Handles one entry; returns a frame if it is a directory to descend into.
     fn entry(&mut self, frame: &mut Frame<'c>, found: Found) -> Result<Option<Frame<'c>>, BackupError> {
         let Found { listed, next, is_source } = found;
-        let old = old_record(frame, &listed.name);
+        self.encode_finished(frame.node)?;
+        let old = frame.old.seek(&listed.name);
         let key = StatKey::of(&listed.stat);
         let leniency = self.context.options.leniency;
         let unchanged = old.filter(|old| old.key.matches(&key, leniency) && !old.line.is_empty());
@@ -394,8 +395,19 @@ impl<'c> Assembler<'_, '_, 'c> {
         let Some(owner) = self.nodes.get_mut(&node) else { return (node, 0) };
         owner.pending += 1;
         let state = EntryState::Pending;
-        owner.slots.push(EntrySlot { name: listed.name.clone(), key, trusted, state });
-        (node, owner.slots.len() - 1)
+        (node, owner.slots.push(EntrySlot { name: listed.name.clone(), key, trusted, state }))
+    }
+
+    /// Encodes the finished entries of a large directory from time to time.
+    fn encode_finished(&mut self, number: u64) -> Result<(), BackupError> {
+        let Some(node) = self.nodes.get_mut(&number).filter(|node| node.slots.is_due()) else {
+            return Ok(());
+        };
+        let encoded = node.slots.encode_finished();
+        encoded.map_err(|source| BackupError::Tree { path: show_path(&node.path), source })?;
+        self.context.catalogue.inspect(|old| old.release());
+        // A file that waits in the batch would hold up all entries after it.
+        self.send_batch()
     }
 
     fn worker_error(&self) -> BackupError {
@@ -443,15 +455,14 @@ impl<'c> Assembler<'_, '_, 'c> {
         if node.pending > 0 {
             return Ok(());
         }
-        if let Some(old) = node.old.as_ref().filter(|old| node.same && old.entry_count == node.slots.len()) {
+        if let Some(old) = node.old.as_ref().filter(|old| node.same && old.entry_count == node.slots.count())
+        {
             // Nothing below has changed, so the stored tree is used again.
             self.catalogue.copy(old);
             let chunks = old.chunks.clone();
             return self.tree_done(number, chunks);
         }
-        let mut slots = std::mem::take(&mut node.slots);
-        // Sort, because entries found by a rescan were appended out of order.
-        slots.sort_by(|one, other| one.name.cmp(&other.name));
+        let slots = std::mem::take(&mut node.slots);
         let left_out = std::mem::take(&mut node.left_out);
         let job = TreeJob { node: number, path: node.path.clone(), slots, left_out };
         self.context.jobs.send(Job::Tree(job)).map_err(|_| self.worker_error())

@@ -27,13 +27,14 @@ pub fn dry_run(
 ) -> Result<DryRunReport, BackupError> {
     let unreadable = |source| BackupError::Source { path: "/".into(), source };
     let root = walk.take(&walk.start(roots)).map_err(unreadable)?;
-    let mut frames = vec![(b"/".to_vec(), root)];
+    let old_in = |path: &[u8]| Some(catalogue?.directory(path)?.entries());
+    let mut frames = vec![(b"/".to_vec(), root, old_in(b"/"))];
     report_excluded(&frames[0].0, &frames[0].1, notes, see);
-    while let Some((path, scanned)) = frames.last_mut() {
+    while let Some((path, scanned, old)) = frames.last_mut() {
         if interrupt.is_set() {
             return Err(BackupError::Interrupted);
         }
-        let Some(found) = scanned.entries.pop_front() else {
+        let Some(found) = scanned.next_entry() else {
             frames.pop();
             continue;
         };
@@ -44,7 +45,8 @@ pub fn dry_run(
                 Ok(inside) => {
                     scanned.dir.rest();
                     report_excluded(&below, &inside, notes, see);
-                    frames.push((below, inside));
+                    let old = old_in(&below);
+                    frames.push((below, inside, old));
                     continue;
                 }
                 Err(error) => Some(error),
@@ -59,9 +61,7 @@ pub fn dry_run(
             notes.unreadable(&below, &error);
             continue;
         }
-        let old = catalogue
-            .and_then(|catalogue| catalogue.directory(path))
-            .and_then(|dir| dir.entries().find(|entry| entry.name == found.listed.name));
+        let old = old.as_mut().and_then(|old| old.seek(&found.listed.name));
         let mut listed = found.listed;
         if let Some(disk) = found.is_source.then(|| walk.disk(&below, listed.stat.kind)).flatten() {
             // It counts as a file of its size. No record of a disk is ever trusted.

@@ -7,25 +7,23 @@ use std::io::{self, Read};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use crossbeam_channel::{Receiver, Sender, bounded, unbounded};
+use crossbeam_channel::{Receiver, Sender, unbounded};
 
 use crate::backup::Context;
 use crate::backup::entries::EntryMaker;
 use crate::backup::error::BackupError;
 use crate::backup::notes::Notes;
 use crate::backup::pieces::Pieces;
-use crate::backup::read::FileRead;
+use crate::backup::read::{FileRead, READ_BYTES};
 use crate::backup::storer::Storer;
-use crate::backup::trees::{EntrySlot, EntryState, TreeJob};
-use crate::backup::worker::{Done, Job, work};
+use crate::backup::trees::{EntrySlot, EntryState, Slots, TreeJob};
+use crate::backup::worker::{Done, Job, piece_queue, work};
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
 use crate::sources::catalogue::StatKey;
 use crate::sys::process;
 use crate::sys::stat::{FileKind, Stat};
-
-const READ_BYTES: usize = 256 << 10;
 
 #[derive(Debug)]
 pub enum FeedError {
@@ -59,12 +57,12 @@ pub fn with_feeder<T>(
     body: impl FnOnce(&mut Feeder<'_, '_>) -> Result<T, BackupError>,
 ) -> Result<T, BackupError> {
     let stopped = AtomicBool::new(false);
-    let (jobs, job_queue) = bounded::<Job<'static>>(2 * threads);
+    let (jobs, job_queue) = piece_queue(threads);
     let (done_sender, done) = unbounded();
     thread::scope(|scope| {
         for _ in 0..threads {
             let (queue, done, stopped) = (job_queue.clone(), done_sender.clone(), &stopped);
-            scope.spawn(move || work(storer, &queue, &done, stopped));
+            scope.spawn(move || work(storer, vec![queue], &done, stopped));
         }
         drop((job_queue, done_sender));
         let maker = EntryMaker::new(false);
@@ -91,7 +89,7 @@ impl Feeder<'_, '_> {
     /// progress display.
     pub fn file(&mut self, shown: &str, name: &str, content: &mut dyn Read) -> Result<Entry, FeedError> {
         self.context.monitor.event(Event::Current(shown));
-        let mut pieces = Pieces::new(self.storer.chunker(), (0, 0));
+        let mut pieces = Pieces::new(self.storer, (0, 0));
         let mut size = 0u64;
         let mut buffer = vec![0; READ_BYTES];
         loop {
@@ -126,7 +124,8 @@ impl Feeder<'_, '_> {
     /// Stores the tree of the directory `path` with these entries, and returns its chunks.
     pub fn tree(&mut self, path: &[u8], mut entries: Vec<Entry>) -> Result<ChunkList, BackupError> {
         entries.sort_by(|one, two| one.name.cmp(&two.name));
-        let slots = entries.into_iter().map(|entry| slot(entry, self.context.clock.now())).collect();
+        let slots =
+            Slots::of(entries.into_iter().map(|entry| slot(entry, self.context.clock.now())).collect());
         // The real `/` also has entries that are not in this tree.
         let left_out = if path == b"/" { LeftOut::everything() } else { LeftOut::default() };
         self.send(Job::Tree(TreeJob { node: 0, path: path.to_vec(), slots, left_out }))?;

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use crate::backup::pieces::Slot;
 use crate::backup::read::FileRead;
-use crate::backup::trees::EntrySlot;
+use crate::backup::trees::Slots;
 use crate::backup::worker::FileJob;
 use crate::repo::tree::{Entry, LeftOut};
-use crate::sources::catalogue::{DirRecord, EntryRecord, StatKey};
+use crate::sources::catalogue::{DirRecord, EntryRecords, StatKey};
 use crate::sources::scanned::Scanned;
 use crate::sys::stat::Stat;
 
@@ -19,7 +19,7 @@ pub struct Node<'c> {
     /// The directory's own entry, without chunks.
     pub entry: Entry,
     pub key: StatKey,
-    pub slots: Vec<EntrySlot<'c>>,
+    pub slots: Slots<'c>,
     pub left_out: LeftOut,
     /// Number of unfinished entries, plus one while the directory is being walked.
     pub pending: usize,
@@ -35,9 +35,8 @@ pub struct Frame<'c> {
     pub node: u64,
     /// The entries not yet visited.
     pub scanned: Scanned,
-    pub old: Vec<EntryRecord<'c>>,
-    /// The current position in `old`.
-    pub old_at: usize,
+    /// The previous backup's entries, from the current position on.
+    pub old: EntryRecords<'c>,
 }
 
 /// A file with several hard links.
@@ -45,16 +44,4 @@ pub enum Linked {
     /// The file is being read through one link; these other links wait for the result.
     Waiting(Vec<(FileJob, Stat)>),
     Read(Arc<FileRead>),
-}
-
-/// The previous backup's record of the entry `name`; call it with names in ascending order.
-pub fn old_record<'c>(frame: &mut Frame<'c>, name: &[u8]) -> Option<EntryRecord<'c>> {
-    while let Some(old) = frame.old.get(frame.old_at) {
-        match old.name.cmp(name) {
-            std::cmp::Ordering::Less => frame.old_at += 1,
-            std::cmp::Ordering::Equal => return Some(*old),
-            std::cmp::Ordering::Greater => return None,
-        }
-    }
-    None
 }

@@ -1,14 +1,11 @@
 //! Per-job state on this machine: the job's key, its lock, and the owner names for its catalogue.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use crate::backup::entries::OwnerNames;
 use crate::backup::error::BackupError;
 use crate::backup::options::BackupOptions;
-use crate::repo::session::withdraw;
 use crate::sources::catalogue::Description;
-use crate::store::client::Client;
-use crate::store::key::Key;
 use crate::sys::file::create_private_dir;
 use crate::sys::lock::{Lock, LockError};
 
@@ -38,15 +35,9 @@ pub fn lock_job(state_dir: &Path, job: &str) -> Result<Option<Lock>, BackupError
     }
 }
 
-/// Deletes the session record left by an interrupted run of the job, so that `prune` does not wait for it,
-/// then saves this run's session key. Errors are ignored: at worst `prune` has to wait.
-pub fn replace_announcement(client: &Client, state_dir: &Path, job: &str, session: &Key) {
-    let note = state_dir.join("locks").join(format!("{job}.session"));
-    let left = std::fs::read_to_string(&note).ok();
-    if let Some(left) = left.filter(|left| left != session.as_str()) {
-        let _ = withdraw(client, &left);
-    }
-    let _ = std::fs::write(&note, session.as_str());
+/// The file that names the session of the job's running or interrupted backup.
+pub fn session_note(state_dir: &Path, job: &str) -> PathBuf {
+    state_dir.join("locks").join(format!("{job}.session"))
 }
 
 /// Merges this backup's owner names with the previous backup's, which copied lines may still use.

@@ -5,8 +5,8 @@
 //! - walkers list directories ahead ([`crate::sources::walk`]);
 //! - one assembler goes through them in order, compares them with the host's catalogue and hands out work
 //!   ([`assemble`]);
-//! - workers read, cut, hash, deduplicate and compress ([`worker`], [`storer`]);
-//! - full packs are sealed and stored in the background;
+//! - workers read, cut, hash, deduplicate and compress ([`worker`], [`blocks`]);
+//! - packs are sealed as they fill, and stored in the background ([`storer`]);
 //! - directories are encoded bottom-up, each after its last entry ([`trees`]);
 //! - storing the snapshot is the commit ([`run`]).
 //!
@@ -15,6 +15,7 @@
 
 pub mod assemble;
 pub mod attach;
+pub mod blocks;
 mod disk;
 pub mod dry_run;
 pub mod entries;
@@ -25,6 +26,7 @@ pub mod guard;
 pub mod job;
 pub mod notes;
 pub mod options;
+mod packs;
 mod pieces;
 mod predecessor;
 pub mod prepare;

@@ -9,7 +9,7 @@
 //! these two cases only, the file is read a second time and the checksums are compared.
 
 use std::fs::File;
-use std::io::{self, Read as _, Seek as _, SeekFrom};
+use std::io::{self, Seek as _, SeekFrom};
 
 use crc_fast::{CrcAlgorithm, Digest};
 
@@ -20,12 +20,14 @@ use crate::sources::folder::Folder;
 use crate::sources::list::read_xattrs;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysResult;
+use crate::sys::file::read_onto;
 use crate::sys::meta::writers::may_be_written;
 use crate::sys::meta::{flags, sparse};
 use crate::sys::patience::patiently;
 use crate::sys::stat::Stat;
 
-const BUFFER_BYTES: usize = 1 << 20;
+/// Bytes that are read at once: few enough to stay in the processor's cache.
+pub const READ_BYTES: usize = 256 << 10;
 /// How long writes through a memory mapping may go without updating the timestamp. A dirty page can change
 /// unnoticed until the kernel writes it back, after at most 35 seconds; this is twice that.
 const UNSEEN_SECONDS: u64 = 70;
@@ -71,16 +73,54 @@ impl FileRead {
     }
 }
 
-/// Reads the file `name` in `folder` and passes its contents to `take` until that returns false.
+/// Receives contents, which are read straight into its buffer.
+pub trait Sink {
+    fn buffer(&mut self) -> &mut Vec<u8>;
+
+    /// The buffer has grown by `len` bytes, which may be none. Returns whether to go on.
+    fn grown(&mut self, len: usize) -> bool;
+}
+
+/// Shows each part to a function, and keeps none.
+struct Passing<F>(Vec<u8>, F);
+
+impl<F: FnMut(&[u8]) -> bool> Sink for Passing<F> {
+    fn buffer(&mut self) -> &mut Vec<u8> {
+        &mut self.0
+    }
+
+    fn grown(&mut self, _: usize) -> bool {
+        let goes_on = (self.1)(&self.0);
+        self.0.clear();
+        goes_on
+    }
+}
+
+/// Counts what another sink receives.
+struct Counting<'s> {
+    sink: &'s mut dyn Sink,
+    bytes: u64,
+    checksum: Option<Digest>,
+}
+
+impl Sink for Counting<'_> {
+    fn buffer(&mut self) -> &mut Vec<u8> {
+        self.sink.buffer()
+    }
+
+    fn grown(&mut self, len: usize) -> bool {
+        let buffer = self.sink.buffer();
+        self.checksum.iter_mut().for_each(|checksum| checksum.update(&buffer[buffer.len() - len..]));
+        self.bytes += len as u64;
+        self.sink.grown(len)
+    }
+}
+
+/// Reads the file `name` in `folder` into `sink`, for as long as that wants more.
 ///
 /// To save time, a file that seems idle gets a checksum only if `is_retry` is set. Without a checksum, growth
 /// counts as a change.
-pub fn read_file(
-    folder: &Folder,
-    name: &[u8],
-    is_retry: bool,
-    take: &mut dyn FnMut(&[u8]) -> bool,
-) -> SysResult<FileRead> {
+pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Sink) -> SysResult<FileRead> {
     let dir = folder.open()?;
     let (mut file, stat) = patiently(|| dir.open_regular_child(name))?;
     let failed = |error: io::Error| dir.error("read", name, error);
@@ -88,22 +128,18 @@ pub fn read_file(
     // Only current writers matter: a process that opens the file later will update its timestamps.
     let is_mapped = is_recent && may_be_written(&file);
     let holes = find_holes(&file, &stat);
-    let mut read_bytes = 0;
-    let mut checksum = (is_recent || is_retry).then(|| Digest::new(CrcAlgorithm::Crc64Nvme));
-    let mut count = |data: &[u8]| {
-        checksum.iter_mut().for_each(|checksum| checksum.update(data));
-        read_bytes += data.len() as u64;
-        take(data)
-    };
+    let checksum = (is_recent || is_retry).then(|| Digest::new(CrcAlgorithm::Crc64Nvme));
+    let mut count = Counting { sink, bytes: 0, checksum };
     let is_whole = read_content(&mut file, stat.size, &holes, &mut count).map_err(failed)?;
     let after = Stat::of_fd(&file).map_err(|error| dir.error("look at", name, error))?;
     let has_grown = is_whole && after.size > stat.size;
     let mut has_changed = !has_grown && (after.size != stat.size || after.mtime != stat.mtime);
     let beyond = if is_whole && !has_grown && !has_changed {
-        read_beyond(&mut file, &mut count).map_err(failed)?
+        read_beyond(&file, &mut count).map_err(failed)?
     } else {
         Overrun::End(0)
     };
+    let Counting { sink, bytes: read_bytes, checksum } = count;
     let (more, mut fault) = match beyond {
         Overrun::End(more) => (more, None),
         Overrun::Endless(more) => (more, Some(format!("it has no end; its first {more} bytes are kept"))),
@@ -114,7 +150,7 @@ pub fn read_file(
             // Some FUSE files cannot seek.
             file = dir.open_regular_child(name)?.0;
         }
-        let compare = |first: Digest| reads_the_same(&mut file, size, &holes, first, &mut || take(&[]));
+        let compare = |first: Digest| reads_the_same(&mut file, size, &holes, first, &mut || sink.grown(0));
         has_changed = !checksum.map_or(Ok(false), compare).map_err(failed)?;
     }
     if has_changed {
@@ -152,10 +188,15 @@ fn reads_the_same(
     goes_on: &mut dyn FnMut() -> bool,
 ) -> io::Result<bool> {
     let mut second = Digest::new(CrcAlgorithm::Crc64Nvme);
-    let is_whole = read_content(file, size, holes, &mut |data| {
-        second.update(data);
-        goes_on()
-    })?;
+    let is_whole = read_content(
+        file,
+        size,
+        holes,
+        &mut Passing(Vec::new(), |data: &[u8]| {
+            second.update(data);
+            goes_on()
+        }),
+    )?;
     let is_same = is_whole && second.finalize() == checksum.finalize();
     if !is_same || holes.is_empty() {
         return Ok(is_same);
@@ -168,7 +209,8 @@ fn reads_the_same(
         at = hole + len;
     }
     skipped.sort_unstable();
-    read_content(file, size, &skipped, &mut |data| data.iter().all(|byte| *byte == 0) && goes_on())
+    let is_zero = |data: &[u8]| data.iter().all(|byte| *byte == 0) && goes_on();
+    read_content(file, size, &skipped, &mut Passing(Vec::new(), is_zero))
 }
 
 fn find_holes(file: &File, stat: &Stat) -> Vec<(u64, u64)> {
@@ -179,23 +221,16 @@ fn find_holes(file: &File, stat: &Stat) -> Vec<(u64, u64)> {
     sparse::holes(file, stat.size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX).unwrap_or_default()
 }
 
-/// Passes the first `size` bytes of `file`, without `holes`, to `take`; returns true if all were read.
-fn read_content(
-    file: &mut File,
-    size: u64,
-    holes: &[(u64, u64)],
-    take: &mut dyn FnMut(&[u8]) -> bool,
-) -> io::Result<bool> {
-    let mut buffer = vec![0; (size.min(BUFFER_BYTES as u64) as usize).max(1)];
+/// Reads the first `size` bytes of `file`, without `holes`, into `sink`; returns true if all were read.
+fn read_content(file: &mut File, size: u64, holes: &[(u64, u64)], sink: &mut dyn Sink) -> io::Result<bool> {
     let mut at = 0;
     for (hole, len) in holes.iter().copied().chain([(size, 0)]) {
         if at > 0 {
             file.seek(SeekFrom::Start(at))?;
         }
         while at < hole {
-            let want = buffer.len().min((hole - at).min(usize::MAX as u64) as usize);
-            let got = read_some(file, &mut buffer[..want])?;
-            if got == 0 || !take(&buffer[..got]) {
+            let got = read_onto(file, sink.buffer(), (hole - at).min(READ_BYTES as u64) as usize)?;
+            if got == 0 || !sink.grown(got) {
                 return Ok(false);
             }
             at += got as u64;
@@ -213,32 +248,17 @@ enum Overrun {
     Endless(u64),
 }
 
-fn read_beyond(file: &mut File, take: &mut dyn FnMut(&[u8]) -> bool) -> io::Result<Overrun> {
-    // Nearly always, this single call finds nothing more.
-    let mut first = [0; 4096];
-    let got = read_some(file, &mut first)?;
-    if got == 0 || !take(&first[..got]) {
-        return Ok(Overrun::End(got as u64));
-    }
-    let mut more = got as u64;
-    let mut buffer = vec![0; BUFFER_BYTES];
+fn read_beyond(file: &File, sink: &mut dyn Sink) -> io::Result<Overrun> {
+    let mut more = 0;
     while more < BEYOND_MAX_BYTES {
-        let got = read_some(file, &mut buffer)?;
+        // Nearly always, the first call finds nothing more.
+        let got = read_onto(file, sink.buffer(), if more == 0 { 4096 } else { READ_BYTES })?;
         more += got as u64;
-        if got == 0 || !take(&buffer[..got]) {
+        if got == 0 || !sink.grown(got) {
             return Ok(Overrun::End(more));
         }
     }
     Ok(Overrun::Endless(more))
-}
-
-fn read_some(file: &mut File, buffer: &mut [u8]) -> io::Result<usize> {
-    loop {
-        match file.read(buffer) {
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
-            result => return result,
-        }
-    }
 }
 
 #[cfg(test)]
@@ -258,11 +278,16 @@ mod tests {
         std::fs::write(&path, "hello").unwrap();
         let folder = Folder::new(DirHandle::open_root(dir.path()).unwrap(), &OpenFolders::within(64));
         let mut content = Vec::new();
-        let read = read_file(&folder, b"log", false, &mut |data| {
-            content.extend_from_slice(data);
-            change(OpenOptions::new().append(true).open(&path).unwrap());
-            true
-        });
+        let read = read_file(
+            &folder,
+            b"log",
+            false,
+            &mut Passing(Vec::new(), |data: &[u8]| {
+                content.extend_from_slice(data);
+                change(OpenOptions::new().append(true).open(&path).unwrap());
+                true
+            }),
+        );
         (read.unwrap(), content)
     }
 
@@ -283,12 +308,17 @@ mod tests {
             let file = File::create(dir.path().join("db")).unwrap();
             file.write_all_at(b"old", 0).and_then(|()| file.write_all_at(b"end", END - 3)).unwrap();
             let folder = Folder::new(DirHandle::open_root(dir.path()).unwrap(), &OpenFolders::within(64));
-            let read = read_file(&folder, b"db", false, &mut |data| {
-                if data.ends_with(b"end") {
-                    file.write_all_at(b"new", offset).and_then(|()| file.set_len(END + 9)).unwrap();
-                }
-                true
-            });
+            let read = read_file(
+                &folder,
+                b"db",
+                false,
+                &mut Passing(Vec::new(), |data: &[u8]| {
+                    if data.ends_with(b"end") {
+                        file.write_all_at(b"new", offset).and_then(|()| file.set_len(END + 9)).unwrap();
+                    }
+                    true
+                }),
+            );
             assert_eq!(read.unwrap().fault.is_some(), is_fault, "{offset}");
         }
     }

@@ -19,7 +19,7 @@ use crate::backup::attach::{self, Attached};
 use crate::backup::dry_run;
 use crate::backup::error::BackupError;
 use crate::backup::feeder::with_feeder;
-use crate::backup::job::{job_key, lock_job, merged_names, replace_announcement};
+use crate::backup::job::{job_key, lock_job, merged_names, session_note};
 use crate::backup::notes::{Notes, State};
 use crate::backup::options::{BackupOptions, Source};
 use crate::backup::predecessor::{self, Predecessor};
@@ -27,7 +27,7 @@ use crate::backup::prepare::Resolved;
 use crate::backup::report::{BackupReport, DryRunEntry, DryRunReport};
 use crate::backup::storer::Storer;
 use crate::backup::unpublished;
-use crate::backup::worker::{read_large, work};
+use crate::backup::worker::{piece_queue, read_large, work};
 use crate::backup::{stream, total};
 use crate::base::ids::PackName;
 use crate::base::monitor::{Event, Local};
@@ -46,7 +46,7 @@ use crate::sources::root::RootNode;
 use crate::sources::walk::Walk;
 use crate::sys::error::show_path;
 use crate::sys::meta::owners::Owners;
-use crate::sys::process;
+use crate::sys::{parallel, process};
 use crate::text::format;
 
 /// Backs up into `repository`; returns the report once the snapshot is committed.
@@ -63,8 +63,8 @@ pub fn backup(
     let job = job_key(options, &resolved.asked);
     let _lock = lock_job(&state_dir, &job)?;
     unpublished::publish(&repository, &options.host, started);
-    let (session, indexed, gone) = repository.begin_session(&options.host, started)?;
-    replace_announcement(indexed.repository().client(), &state_dir, &job, session.key());
+    let (mut session, indexed, gone) = repository.begin_session(&options.host, started)?;
+    session.note_in(session_note(&state_dir, &job));
     let notes = Notes::new(context.monitor);
     warn_of_damage(&notes, &indexed);
     let catalogue_path = catalogue::path_of(&state_dir, &job);
@@ -212,7 +212,7 @@ impl Run<'_> {
     }
 
     fn threads(&self) -> usize {
-        if self.options.threads == 0 { process::cpus() } else { self.options.threads }
+        parallel::workers(self.options.threads)
     }
 
     fn take(
@@ -292,18 +292,19 @@ impl Run<'_> {
         let threads = self.threads();
         let (jobs, job_queue) = bounded(2 * threads);
         let (large, large_queue) = bounded(16);
+        let (pieces, piece_queue) = piece_queue(threads);
         let (done_sender, done) = unbounded();
         let root = thread::scope(|scope| {
             for _ in 0..threads {
-                let (queue, done) = (job_queue.clone(), done_sender.clone());
+                let (queues, done) = (vec![job_queue.clone(), piece_queue.clone()], done_sender.clone());
                 let (walk, stopped) = (&walk, &stopped);
-                scope.spawn(move || work(storer, &queue, &done, stopped));
+                scope.spawn(move || work(storer, queues, &done, stopped));
                 scope.spawn(move || walk.help());
             }
-            drop(job_queue);
-            let (pieces, reports, stop) = (jobs.clone(), done_sender.clone(), &stopped);
+            drop((job_queue, piece_queue));
+            let (reports, stop) = (done_sender.clone(), &stopped);
             let monitor = self.context.monitor;
-            scope.spawn(move || read_large(storer.chunker(), &large_queue, &pieces, &reports, stop, monitor));
+            scope.spawn(move || read_large(storer, &large_queue, &pieces, &reports, stop, monitor));
             drop(done_sender);
             let context = assemble::Context {
                 options: self.options,

@@ -3,13 +3,17 @@
 //! An entry that a reader would refuse is left out and reported by name: one odd entry must not make a
 //! directory or a whole snapshot unreadable.
 
+use std::ops::{Index, IndexMut};
+
+use crate::backup::blocks::BlockWriter;
 use crate::backup::error::BackupError;
-use crate::backup::storer::BlockWriter;
-use crate::base::ids::ChunkKind;
 use crate::base::limits;
-use crate::repo::tree::{ChunkList, Entry, LeftOut, check_entry, encode_entry};
-use crate::sources::catalogue::{RecordBuilder, StatKey};
+use crate::repo::tree::{ChunkList, Entry, LeftOut, TreeError, check_entry, encode_entry};
+use crate::sources::catalogue::{Record, RecordBuilder, StatKey};
 use crate::sys::error::show_path;
+
+/// Entries of a directory after which the finished ones are encoded.
+const ENCODE_EVERY: usize = 2048;
 
 /// State of one entry of a directory that is being backed up.
 #[derive(Debug)]
@@ -37,13 +41,105 @@ pub struct EntrySlot<'c> {
     pub state: EntryState<'c>,
 }
 
+/// The entries of a directory, numbered as they came. Those of a large one are encoded while it is walked, so
+/// that only their lines take up memory.
+#[derive(Debug, Default)]
+pub struct Slots<'c> {
+    lines: Lines,
+    /// The number of entries in `lines`, with those that have none.
+    encoded: usize,
+    open: Vec<EntrySlot<'c>>,
+    /// True if entries may come out of order, so that none can be encoded before the last.
+    is_unsorted: bool,
+}
+
+#[derive(Debug, Default)]
+struct Lines {
+    record: RecordBuilder,
+    tree_bytes: u64,
+    unread: Vec<Vec<u8>>,
+    faults: Vec<(Vec<u8>, String)>,
+    scratch: Vec<u8>,
+}
+
+impl<'c> Slots<'c> {
+    /// Sorted entries, to which more may be added in any order.
+    pub fn of(open: Vec<EntrySlot<'c>>) -> Self {
+        Self { open, is_unsorted: true, ..Self::default() }
+    }
+
+    /// The entries that are not encoded yet: all, if they began with [`Slots::of`].
+    pub fn open(&mut self) -> &mut [EntrySlot<'c>] {
+        &mut self.open
+    }
+
+    pub fn count(&self) -> usize {
+        self.encoded + self.open.len()
+    }
+
+    /// Adds an entry, and returns its number.
+    pub fn push(&mut self, slot: EntrySlot<'c>) -> usize {
+        self.open.push(slot);
+        self.count() - 1
+    }
+
+    /// True every few thousand entries, when it is time for [`Slots::encode_finished`].
+    pub fn is_due(&self) -> bool {
+        !self.is_unsorted && self.count() > 0 && self.count().is_multiple_of(ENCODE_EVERY)
+    }
+
+    /// Encodes the entries before the first pending one. They can no longer be looked at.
+    pub fn encode_finished(&mut self) -> Result<(), TreeError> {
+        let count = self.open.iter().take_while(|slot| !matches!(slot.state, EntryState::Pending)).count();
+        self.encoded += count;
+        self.open.drain(..count).try_for_each(|slot| self.lines.add(slot))
+    }
+}
+
+impl<'c> Index<usize> for Slots<'c> {
+    type Output = EntrySlot<'c>;
+
+    fn index(&self, number: usize) -> &Self::Output {
+        &self.open[number - self.encoded]
+    }
+}
+
+impl IndexMut<usize> for Slots<'_> {
+    fn index_mut(&mut self, number: usize) -> &mut Self::Output {
+        &mut self.open[number - self.encoded]
+    }
+}
+
+impl Lines {
+    fn add(&mut self, mut slot: EntrySlot<'_>) -> Result<(), TreeError> {
+        self.faults.extend(shorten(&mut slot).map(|what| (slot.name.clone(), what)));
+        let line = match &slot.state {
+            EntryState::Reused(line) => line,
+            EntryState::Stored(line) => &line[..],
+            EntryState::Fresh(entry) => {
+                self.scratch.clear();
+                encode_entry(entry, &mut self.scratch)?;
+                &self.scratch[..]
+            }
+            EntryState::Untaken => {
+                self.unread.push(slot.name);
+                return Ok(());
+            }
+            EntryState::Pending | EntryState::Gone => return Ok(()),
+        };
+        self.tree_bytes += line.len() as u64;
+        self.record.push(&slot.name, &slot.key, line, slot.trusted);
+        Ok(())
+    }
+}
+
 #[derive(Debug)]
 pub struct TreeJob<'c> {
     pub node: u64,
     /// The directory's path, for messages.
     pub path: Vec<u8>,
-    /// The directory's entries, sorted by name; none is pending.
-    pub slots: Vec<EntrySlot<'c>>,
+    /// The directory's entries; none is pending.
+    pub slots: Slots<'c>,
     pub left_out: LeftOut,
 }
 
@@ -51,98 +147,48 @@ pub struct TreeJob<'c> {
 pub struct Encoded {
     pub node: u64,
     pub chunks: ChunkList,
-    pub record: Vec<u8>,
+    pub record: Record,
     /// Entries that were dropped or trimmed during encoding, with the reason.
     pub faults: Vec<(Vec<u8>, String)>,
 }
 
 pub fn encode_tree(mut job: TreeJob<'_>, writer: &mut BlockWriter<'_, '_>) -> Result<Encoded, BackupError> {
-    let mut faults = shorten(&mut job.slots);
-    let untaken = job.slots.iter().filter(|slot| matches!(slot.state, EntryState::Untaken));
-    job.left_out.unread.extend(untaken.map(|slot| slot.name.clone()));
-    let mut tree = Vec::new();
     let failed = |source| BackupError::Tree { path: show_path(&job.path), source };
-    job.left_out.encode(&mut tree).map_err(failed)?;
-    let left_out = tree.clone();
-    let mut record = RecordBuilder::default();
-    for slot in &job.slots {
-        let start = tree.len();
-        match &slot.state {
-            EntryState::Reused(line) => tree.extend_from_slice(line),
-            EntryState::Stored(line) => tree.extend_from_slice(line),
-            EntryState::Fresh(entry) => encode_entry(entry, &mut tree).map_err(failed)?,
-            EntryState::Pending | EntryState::Gone | EntryState::Untaken => continue,
-        }
-        record.push(&slot.name, &slot.key, &tree[start..], slot.trusted);
-    }
-    if tree.len() as u64 > limits::TREE_MAX_BYTES {
-        job.slots.clear();
+    let Slots { mut lines, mut open, .. } = std::mem::take(&mut job.slots);
+    // Entries found by a rescan were appended out of order.
+    open.sort_by(|one, other| one.name.cmp(&other.name));
+    open.into_iter().try_for_each(|slot| lines.add(slot)).map_err(failed)?;
+    let Lines { record, tree_bytes, unread, mut faults, .. } = lines;
+    job.left_out.unread.extend(unread);
+    let mut left_out = Vec::new();
+    job.left_out.encode(&mut left_out).map_err(failed)?;
+    if left_out.len() as u64 + tree_bytes > limits::TREE_MAX_BYTES {
         job.left_out = LeftOut { rules: job.left_out.rules, ..LeftOut::everything() };
         faults.push((b"*".to_vec(), "left out: the directory is too large for a snapshot".into()));
         let encoded = encode_tree(job, writer)?;
         return Ok(Encoded { faults, ..encoded });
     }
-    let ids = writer.put_all(ChunkKind::Meta, &tree)?;
-    let chunks = writer.put_list(ids)?;
+    let ids = writer.put_joined(std::iter::once(&left_out[..]).chain(record.lines()))?;
+    let chunks = writer.put_list(&ids)?;
     let record = record.finish(&chunks, &left_out);
     Ok(Encoded { node: job.node, chunks, record, faults })
 }
 
-/// Removes entries that a reader would refuse, and returns them with the reason.
-fn shorten(slots: &mut [EntrySlot<'_>]) -> Vec<(Vec<u8>, String)> {
-    let mut faults = Vec::new();
-    for slot in slots {
-        let EntryState::Fresh(entry) = &mut slot.state else { continue };
-        if let Err(what) = check_entry(entry) {
-            faults.push((slot.name.clone(), format!("left out: {what}")));
-            (slot.state, slot.trusted) = (EntryState::Untaken, false);
-            continue;
-        }
-        // Base64 turns three bytes into four; names and the rest of a line are short in comparison.
-        let bytes: usize =
-            entry.xattrs.iter().map(|(name, value)| 2 * name.len() + value.len() / 3 * 4 + 16).sum();
-        if bytes > limits::TREE_LINE_MAX_BYTES / 2 {
-            let what = "its attributes are left out: together they are too long";
-            entry.xattrs.clear();
-            entry.fault = Some(what.into());
-            faults.push((slot.name.clone(), what.into()));
-            slot.trusted = false;
-        }
+/// Drops or trims an entry that a reader would refuse, and returns the reason.
+fn shorten(slot: &mut EntrySlot<'_>) -> Option<String> {
+    let EntryState::Fresh(entry) = &mut slot.state else { return None };
+    if let Err(what) = check_entry(entry) {
+        (slot.state, slot.trusted) = (EntryState::Untaken, false);
+        return Some(format!("left out: {what}"));
     }
-    faults
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::sys::dir::DirHandle;
-
-    fn slot(change: impl FnOnce(&mut Entry)) -> EntrySlot<'static> {
-        let dir = tempfile::tempdir().unwrap();
-        let stat = DirHandle::open_root(dir.path()).unwrap().stat().unwrap();
-        let mut entry = Entry::new(b"x", &stat);
-        change(&mut entry);
-        let state = EntryState::Fresh(Box::new(entry));
-        EntrySlot { name: b"x".to_vec(), key: StatKey::of(&stat), trusted: true, state }
+    // Base64 turns three bytes into four; names and the rest of a line are short in comparison.
+    let bytes: usize =
+        entry.xattrs.iter().map(|(name, value)| 2 * name.len() + value.len() / 3 * 4 + 16).sum();
+    if bytes <= limits::TREE_LINE_MAX_BYTES / 2 {
+        return None;
     }
-
-    #[test]
-    fn what_a_reader_would_refuse_is_left_out_by_name() {
-        let long = vec![b'x'; limits::NAME_MAX_BYTES + 1];
-        let mut slots = [slot(|_| {}), slot(|entry| entry.name = long)];
-        let faults = shorten(&mut slots);
-        assert_eq!(faults.len(), 1);
-        assert!(matches!(slots[0].state, EntryState::Fresh(_)) && slots[0].trusted);
-        assert!(matches!(slots[1].state, EntryState::Untaken) && !slots[1].trusted);
-    }
-
-    #[test]
-    fn attributes_that_make_a_line_too_long_go_and_the_entry_stays() {
-        let value = vec![0; 13 << 20];
-        let pairs = (0..3).map(|number| (vec![b'u', number], value.clone())).collect();
-        let mut slots = [slot(|entry| entry.xattrs = pairs)];
-        assert_eq!(shorten(&mut slots).len(), 1);
-        let EntryState::Fresh(entry) = &slots[0].state else { panic!("the entry itself is gone") };
-        assert!(entry.xattrs.is_empty() && entry.fault.is_some());
-    }
+    entry.xattrs.clear();
+    entry.fault = Some("its attributes are left out: together they are too long".into());
+    slot.trusted = false;
+    entry.fault.clone()
 }

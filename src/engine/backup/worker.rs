@@ -7,17 +7,18 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use crossbeam_channel::{Receiver, Sender};
+use crossbeam_channel::{Receiver, Select, Sender, bounded};
 
+use crate::backup::blocks::BlockWriter;
 use crate::backup::disk::{DiskJob, read_disk};
 use crate::backup::error::BackupError;
 use crate::backup::pieces::{Piece, Pieces, Slot, store_piece};
-use crate::backup::read::{FileRead, read_file};
-use crate::backup::storer::{BlockWriter, Storer};
+use crate::backup::read::{FileRead, READ_BYTES, Sink, read_file};
+use crate::backup::storer::Storer;
 use crate::backup::trees::{Encoded, TreeJob, encode_tree};
 use crate::base::ids::ChunkKind;
 use crate::base::monitor::{Event, Monitor, Silent};
-use crate::chunker::Chunker;
+use crate::base::recycle;
 use crate::sources::folder::Folder;
 use crate::sys::error::{SysError, SysResult};
 
@@ -64,11 +65,38 @@ pub enum Done {
     Failed(BackupError),
 }
 
+/// A queue for pieces. It is short, because they are large.
+pub fn piece_queue<'c>(threads: usize) -> (Sender<Job<'c>>, Receiver<Job<'c>>) {
+    bounded(threads.div_ceil(2))
+}
+
+/// The next job of any of `queues`; those that have ended are removed.
+fn next_job<'c>(queues: &mut Vec<Receiver<Job<'c>>>) -> Option<Job<'c>> {
+    while !queues.is_empty() {
+        let mut select = Select::new();
+        for queue in queues.iter() {
+            select.recv(queue);
+        }
+        let ready = select.select();
+        let at = ready.index();
+        match ready.recv(&queues[at]) {
+            Ok(job) => return Some(job),
+            Err(_) => drop(queues.swap_remove(at)),
+        }
+    }
+    None
+}
+
 /// Processes jobs until there are no more; run by each worker thread.
-pub fn work<'c>(storer: &Storer<'_>, jobs: &Receiver<Job<'c>>, done: &Sender<Done>, stopped: &AtomicBool) {
+pub fn work(
+    storer: &Storer<'_>,
+    mut queues: Vec<Receiver<Job<'_>>>,
+    done: &Sender<Done>,
+    stopped: &AtomicBool,
+) {
     let result = BlockWriter::new(storer).and_then(|mut writer| {
-        let mut buffer = Vec::new();
-        for job in jobs {
+        let mut small = Small::default();
+        while let Some(job) = next_job(&mut queues) {
             if stopped.load(Ordering::Acquire) {
                 continue;
             }
@@ -79,7 +107,7 @@ pub fn work<'c>(storer: &Storer<'_>, jobs: &Receiver<Job<'c>>, done: &Sender<Don
             match job {
                 Job::Batch(files) => {
                     for file in files {
-                        let result = store_small(&file, &mut writer, &mut buffer, stopped)?;
+                        let result = store_small(&file, &mut writer, &mut small, stopped)?;
                         answer(Done::File(file.slot, result));
                     }
                 }
@@ -101,35 +129,59 @@ pub fn work<'c>(storer: &Storer<'_>, jobs: &Receiver<Job<'c>>, done: &Sender<Don
 fn store_small(
     file: &FileJob,
     writer: &mut BlockWriter<'_, '_>,
-    buffer: &mut Vec<u8>,
+    small: &mut Small,
     stopped: &AtomicBool,
 ) -> Result<SysResult<Box<FileRead>>, BackupError> {
-    let read = read_small(file, buffer);
-    if buffer.len() > GROWN_FILE_BYTES {
+    let read = read_small(file, small);
+    if small.has_grown() {
         return stream_here(file, writer, stopped);
     }
     Ok(match read {
         Ok(mut read) => {
-            let ids = writer.put_all(ChunkKind::Data, buffer)?;
-            read.chunks = writer.put_list(ids)?;
+            let ids = writer.put_all(ChunkKind::Data, small.contents())?;
+            read.chunks = writer.put_list(&ids)?;
             Ok(Box::new(read))
         }
         Err(error) => Err(error),
     })
 }
 
-/// Reads a small file into `buffer`, retrying if it changes.
-fn read_small(file: &FileJob, buffer: &mut Vec<u8>) -> SysResult<FileRead> {
+/// Collects a file that is expected to be small.
+#[derive(Default)]
+struct Small {
+    buffer: Vec<u8>,
+    start: usize,
+}
+
+impl Small {
+    fn contents(&self) -> &[u8] {
+        &self.buffer[self.start..]
+    }
+
+    fn has_grown(&self) -> bool {
+        self.contents().len() > GROWN_FILE_BYTES
+    }
+}
+
+impl Sink for Small {
+    fn buffer(&mut self) -> &mut Vec<u8> {
+        &mut self.buffer
+    }
+
+    fn grown(&mut self, _: usize) -> bool {
+        !self.has_grown()
+    }
+}
+
+/// Reads a small file, retrying if it changes.
+fn read_small(file: &FileJob, small: &mut Small) -> SysResult<FileRead> {
     let mut reads = 0;
     loop {
         reads += 1;
-        buffer.clear();
-        let mut read = read_file(&file.dir, &file.name, reads > 1, &mut |data| {
-            buffer.extend_from_slice(data);
-            buffer.len() <= GROWN_FILE_BYTES
-        })?;
+        small.start = recycle::align(&mut small.buffer, SMALL_FILE_MAX_BYTES as usize + READ_BYTES);
+        let mut read = read_file(&file.dir, &file.name, reads > 1, small)?;
         let has_changed = read.has_changed || file.is_torn(&read);
-        if !has_changed || buffer.len() > GROWN_FILE_BYTES {
+        if !has_changed || small.has_grown() {
             return Ok(read);
         }
         if reads == READS_MAX {
@@ -145,9 +197,9 @@ fn stream_here(
     writer: &mut BlockWriter<'_, '_>,
     stopped: &AtomicBool,
 ) -> Result<SysResult<Box<FileRead>>, BackupError> {
-    let chunker = writer.storer.chunker();
+    let storer = writer.storer;
     let mut stored = Ok(None);
-    let streamed = stream_file(chunker, file, stopped, &Silent, &mut |piece| {
+    let streamed = stream_file(storer, file, stopped, &Silent, &mut |piece| {
         if stored.is_ok() {
             stored = store_piece(piece, writer);
         }
@@ -161,7 +213,7 @@ fn stream_here(
 
 /// Reads and cuts large files one after another, and passes their pieces to the workers.
 pub fn read_large<'c>(
-    chunker: &Chunker,
+    storer: &Storer<'_>,
     files: &Receiver<FileJob>,
     jobs: &Sender<Job<'c>>,
     done: &Sender<Done>,
@@ -173,14 +225,42 @@ pub fn read_large<'c>(
             continue;
         }
         let mut give = |piece| drop(jobs.send(Job::Piece(piece)));
-        if let Err(error) = stream_file(chunker, &file, stopped, monitor, &mut give) {
+        if let Err(error) = stream_file(storer, &file, stopped, monitor, &mut give) {
             let _ = done.send(Done::File(file.slot, Err(error)));
         }
     }
 }
 
+/// Cuts a large file into pieces while it is read.
+struct Large<'a> {
+    pieces: Pieces<'a>,
+    give: &'a mut dyn FnMut(Piece),
+    stopped: &'a AtomicBool,
+    monitor: &'a dyn Monitor,
+}
+
+impl Large<'_> {
+    /// Adds what was read elsewhere; returns whether to go on.
+    fn push(&mut self, data: &[u8]) -> bool {
+        self.pieces.push(data, self.give);
+        self.grown(data.len())
+    }
+}
+
+impl Sink for Large<'_> {
+    fn buffer(&mut self) -> &mut Vec<u8> {
+        self.pieces.buffer()
+    }
+
+    fn grown(&mut self, len: usize) -> bool {
+        self.pieces.grown(self.give);
+        self.monitor.event(Event::Advance { files: 0, bytes: len as u64 });
+        !self.stopped.load(Ordering::Acquire)
+    }
+}
+
 fn stream_file(
-    chunker: &Chunker,
+    storer: &Storer<'_>,
     file: &FileJob,
     stopped: &AtomicBool,
     monitor: &dyn Monitor,
@@ -188,22 +268,14 @@ fn stream_file(
 ) -> SysResult<()> {
     let mut reads = 0;
     loop {
-        let mut pieces = Pieces::new(chunker, file.slot);
-        let mut take = |data: &[u8]| {
-            pieces.push(data, give);
-            if reads == 0 {
-                monitor.event(Event::Advance { files: 0, bytes: data.len() as u64 });
-            }
-            !stopped.load(Ordering::Acquire)
-        };
+        let (pieces, monitor) = (Pieces::new(storer, file.slot), if reads == 0 { monitor } else { &Silent });
+        let mut large = Large { pieces, give: &mut *give, stopped, monitor };
         let mut read = match &file.disk {
-            Some(disk) => read_disk(disk, &mut take)?,
-            None => read_file(&file.dir, &file.name, reads > 0, &mut take)?,
+            Some(disk) => read_disk(disk, &mut |data| large.push(data))?,
+            None => read_file(&file.dir, &file.name, reads > 0, &mut large)?,
         };
-        if reads == 0 {
-            let hole_bytes = read.size.saturating_sub(read.read_bytes);
-            monitor.event(Event::Advance { files: 0, bytes: hole_bytes });
-        }
+        let hole_bytes = read.size.saturating_sub(read.read_bytes);
+        monitor.event(Event::Advance { files: 0, bytes: hole_bytes });
         reads += 1;
         let is_worth_retry = read.has_changed && reads == 1 && read.size <= RETRIED_MAX_BYTES;
         if file.is_torn(&read) || read.has_unverified_growth || is_worth_retry {
@@ -213,7 +285,7 @@ fn stream_file(
             }
             read.doubt();
         }
-        give(pieces.finish(Box::new(read)));
+        (large.give)(large.pieces.finish(Box::new(read)));
         return Ok(());
     }
 }

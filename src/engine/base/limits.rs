@@ -3,17 +3,15 @@
 //! Limits come in pairs: what a writer aims for, and what a reader accepts. A reader's limit is part of the
 //! format (docs/FORMAT.md); a writer's target may change with any release.
 
-/// Target size of a block's plaintext: one zstd frame, one decryption. See benches/README.md for the figures.
+/// Target size of a block as it is stored, and the least of its plaintext. benches/README.md has the figures.
 pub const BLOCK_TARGET_BYTES: usize = 1 << 20;
-/// Target size for highly compressible data, where small blocks would cost zstd too much of its context.
+/// Target size of the plaintext of contents that shrink to a quarter or less.
 pub const BLOCK_TARGET_MAX_BYTES: usize = 4 << 20;
-/// Compressed size below which the next block may be larger.
-pub const BLOCK_FRAME_TARGET_BYTES: usize = 128 << 10;
 /// Maximum plaintext size of a block, with room for a nearly full block plus the largest chunk.
 pub const BLOCK_MAX_BYTES: usize = 16 << 20;
 /// The largest chunk a reader accepts.
 pub const CHUNK_MAX_BYTES: usize = 8 << 20;
-/// Target size of a pack, before padding.
+/// Target size of a pack, before padding, if memory allows.
 pub const PACK_TARGET_BYTES: usize = 32 << 20;
 /// The largest pack a reader accepts.
 pub const PACK_MAX_BYTES: u64 = 1 << 30;
@@ -25,7 +23,7 @@ pub const META_PACK_DIGIT: char = '0';
 
 pub const PACK_DIRECTORY_MAX_BYTES: usize = 640 << 20;
 
-/// Chunks after which a writer publishes a segment.
+/// Chunks after which a writer publishes a segment, if memory allows.
 pub const SEGMENT_TARGET_CHUNKS: usize = 1 << 18;
 /// Largest segment object a reader accepts.
 pub const SEGMENT_MAX_BYTES: u64 = 1 << 30;

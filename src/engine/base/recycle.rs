@@ -8,10 +8,11 @@ use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
 
+use crate::base::budget::Budget;
+
 /// Smaller buffers are left to the allocator, which reuses them itself.
 const BUFFER_MIN_BYTES: usize = 1 << 20;
-/// Maximum total capacity of the idle buffers in the pool.
-const KEPT_MAX_BYTES: usize = 128 << 20;
+const PAGE_BYTES: usize = 4096;
 /// Number of size classes per power of two. Rounding up makes similar buffers interchangeable.
 const CLASSES: usize = 4;
 
@@ -34,14 +35,15 @@ impl Pool {
     }
 
     fn give(&self, mut buffer: Vec<u8>) {
-        if buffer.capacity() < BUFFER_MIN_BYTES || buffer.capacity() > KEPT_MAX_BYTES {
+        let max_bytes = Budget::of_process().idle_bytes();
+        if buffer.capacity() < BUFFER_MIN_BYTES || buffer.capacity() > max_bytes {
             return;
         }
         buffer.clear();
         let mut kept = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         kept.push(buffer);
         // The oldest buffers are the least likely to fit current requests.
-        while kept.iter().map(Vec::capacity).sum::<usize>() > KEPT_MAX_BYTES {
+        while kept.iter().map(Vec::capacity).sum::<usize>() > max_bytes {
             drop(kept.remove(0));
         }
     }
@@ -64,6 +66,17 @@ fn class(bytes: usize) -> usize {
 
 pub fn give(buffer: Vec<u8>) {
     POOL.give(buffer);
+}
+
+/// Empties `buffer` and fills it up to the next page, with room for `bytes` more; returns its length.
+///
+/// Large allocations begin 16 bytes into a page. Some processors (AMD's Zen 3) copy several times slower to a
+/// place a few bytes further into its page than the source is, such as from the page cache to such a buffer.
+pub fn align(buffer: &mut Vec<u8>, bytes: usize) -> usize {
+    buffer.clear();
+    buffer.reserve(PAGE_BYTES + bytes);
+    buffer.resize(buffer.as_ptr().addr().wrapping_neg() % PAGE_BYTES, 0);
+    buffer.len()
 }
 
 /// Converts `buffer` to `Bytes`. The buffer returns to the pool when the last slice is dropped.
@@ -97,7 +110,7 @@ mod tests {
 
     use bytes::Bytes;
 
-    use super::{BUFFER_MIN_BYTES, KEPT_MAX_BYTES, Pool, Shared, class, into_bytes, take};
+    use super::{BUFFER_MIN_BYTES, Budget, Pool, Shared, class, into_bytes, take};
 
     fn kept(pool: &Pool) -> Vec<usize> {
         pool.0.lock().unwrap().iter().map(Vec::capacity).collect()
@@ -121,12 +134,13 @@ mod tests {
     #[test]
     fn the_pool_keeps_no_more_than_its_bound() {
         let pool = Pool(Mutex::default());
+        let max_bytes = Budget::of_process().idle_bytes();
         for number in 0..40 {
             pool.give(Vec::with_capacity((10 << 20) + number));
-            assert!(kept(&pool).iter().sum::<usize>() <= KEPT_MAX_BYTES);
+            assert!(kept(&pool).iter().sum::<usize>() <= max_bytes);
         }
         assert_eq!(kept(&pool).last(), Some(&((10 << 20) + 39)), "the newest stay");
-        pool.give(Vec::with_capacity(KEPT_MAX_BYTES + 1));
+        pool.give(Vec::with_capacity(max_bytes + 1));
         assert_eq!(kept(&pool).len(), 12);
     }
 

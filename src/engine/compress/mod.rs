@@ -20,6 +20,10 @@ use crate::base::limits;
 pub const DEFAULT_LEVEL: i32 = 3;
 /// Level for incompressible data: zstd barely searches at this level, and emits raw blocks.
 const STORE_LEVEL: i32 = -50;
+/// A window that covers the largest block that is written. It costs no memory, for the block is there whole.
+const WINDOW_LOG: u32 = 23;
+/// At the default level: tables of 320 KiB instead of 768 KiB, which stay in the processor's cache.
+const SMALL_TABLES: [CParameter; 2] = [CParameter::HashLog(16), CParameter::ChainLog(14)];
 /// Bytes of one sample of the incompressibility test.
 const SAMPLE_BYTES: usize = 4 << 10;
 /// Number of evenly spaced samples. Blocks under twice their total size are not sampled.
@@ -89,13 +93,21 @@ impl Compressor {
         let level = if level == 0 { DEFAULT_LEVEL } else { level };
         // A higher level was requested deliberately, so it always searches.
         let gives_up = level <= DEFAULT_LEVEL;
-        let context = |level| {
+        let context = |level| -> io::Result<_> {
             let mut context = bulk::Compressor::new(level)?;
             context.set_parameter(CParameter::ContentSizeFlag(true))?;
+            context.set_parameter(CParameter::WindowLog(WINDOW_LOG))?;
+            Ok(context)
+        };
+        let searching = || {
+            let mut context = context(level)?;
+            if level == DEFAULT_LEVEL {
+                SMALL_TABLES.into_iter().try_for_each(|parameter| context.set_parameter(parameter))?;
+            }
             Ok(context)
         };
         Ok(Self {
-            context: context(level).map_err(CompressError::Compress)?,
+            context: searching().map_err(CompressError::Compress)?,
             no_matches: context(NO_MATCHES_LEVEL.min(level)).map_err(CompressError::Compress)?,
             probe: context(STORE_LEVEL).map_err(CompressError::Compress)?,
             sample: Vec::new(),
@@ -109,16 +121,16 @@ impl Compressor {
     /// Appends `block` to `out` as one frame; returns the bytes appended.
     pub fn compress(&mut self, block: &[u8], out: &mut Vec<u8>) -> Result<usize, CompressError> {
         let start = out.len();
-        let bound = zstd_safe::compress_bound(block.len());
-        out.resize(start + bound, 0);
+        out.reserve(zstd_safe::compress_bound(block.len()));
         let way = self.way(block)?;
         let context = match way {
             Strategy::Level(_) => &mut self.context,
             Strategy::NoMatches => &mut self.no_matches,
             Strategy::Store => &mut self.probe,
         };
-        let written =
-            context.compress_to_buffer(block, &mut out[start..]).map_err(CompressError::Compress)?;
+        let mut end = io::Cursor::new(out);
+        end.set_position(start as u64);
+        let written = context.compress_to_buffer(block, &mut end).map_err(CompressError::Compress)?;
         match way {
             Strategy::Level(Some(entropy)) => {
                 // The estimate is meaningless at very low entropy, as with long runs of a few byte values.
@@ -129,7 +141,6 @@ impl Compressor {
             Strategy::NoMatches => self.run += 1,
             _ => {}
         }
-        out.truncate(start + written);
         Ok(written)
     }
 
@@ -223,12 +234,10 @@ impl Decompressor {
 
     /// Decompresses a damaged frame as far as possible; the rest of the `expected` bytes are unspecified.
     pub fn decompress_damaged(&mut self, frame: &[u8], expected: usize) -> Result<Vec<u8>, CompressError> {
-        let mut block = Vec::new();
-        match self.decompress_into(frame, expected, &mut block) {
-            Err(error @ CompressError::TooLarge { .. }) => Err(error),
-            // zstd has written what it decompressed before the error.
-            _ => Ok(block),
-        }
+        let mut block = vec![0; within_limit(expected)?];
+        // zstd has written what it decompressed before the error.
+        let _ = self.0.decompress_to_buffer(frame, &mut block[..]);
+        Ok(block)
     }
 
     /// Like [`Decompressor::decompress`], into a buffer that is reused.
@@ -238,17 +247,18 @@ impl Decompressor {
         expected: usize,
         block: &mut Vec<u8>,
     ) -> Result<(), CompressError> {
-        if expected > limits::BLOCK_MAX_BYTES {
-            return Err(CompressError::TooLarge { bytes: expected });
-        }
         block.clear();
-        block.resize(expected, 0);
-        let actual = self.0.decompress_to_buffer(frame, &mut block[..]).map_err(CompressError::Decompress)?;
+        block.reserve(within_limit(expected)?);
+        let actual = self.0.decompress_to_buffer(frame, block).map_err(CompressError::Decompress)?;
         if actual != expected {
             return Err(CompressError::Length { expected, actual });
         }
         Ok(())
     }
+}
+
+fn within_limit(bytes: usize) -> Result<usize, CompressError> {
+    if bytes > limits::BLOCK_MAX_BYTES { Err(CompressError::TooLarge { bytes }) } else { Ok(bytes) }
 }
 
 /// Decompresses a whole zstd stream (all its frames) of at most `max_bytes` of plaintext.

@@ -7,7 +7,7 @@
 
 use std::ops::Range;
 
-use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, UnboundKey};
+use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, Nonce, Tag, UnboundKey};
 use ring::hkdf;
 use zeroize::Zeroize;
 
@@ -16,7 +16,7 @@ use crate::base::secret::Secret32;
 use crate::crypto::error::CryptoError;
 
 /// Plaintext bytes of every piece but the last.
-const PIECE_LEN: usize = 64 << 10;
+pub(super) const PIECE_LEN: usize = 64 << 10;
 /// Bytes of a piece's tag.
 const TAG_LEN: usize = 16;
 /// Stored bytes of every piece but the last.
@@ -42,7 +42,7 @@ impl PayloadKey {
 
     /// Encrypts `object` in place, and prepends `header`.
     pub fn seal(&self, header: &[u8], object: &mut Vec<u8>) {
-        let (cipher, len) = (self.cipher(), object.len());
+        let len = object.len();
         object.resize(header.len() + Layout::sealed_len(len), 0);
         let pieces = len.div_ceil(PIECE_LEN).max(1);
         // Work backwards, so that moving a piece never overwrites one that is still unprocessed.
@@ -51,19 +51,34 @@ impl PayloadKey {
             let start = header.len() + piece * SEALED_PIECE_LEN;
             let end = start + plain.len();
             object.copy_within(plain, start);
-            let nonce = nonce(piece as u64, piece + 1 == pieces);
-            let tag = cipher
-                .seal_in_place_separate_tag(nonce, Aad::empty(), &mut object[start..end])
-                // ring refuses inputs of 256 GiB or more; a piece has 64 KiB.
-                .expect("a piece within the cipher's bound");
+            let tag = self.seal_piece(piece as u64, piece + 1 == pieces, &mut object[start..end]);
             object[end..end + TAG_LEN].copy_from_slice(tag.as_ref());
         }
         object[..header.len()].copy_from_slice(header);
     }
 
+    /// Encrypts one piece in place. Each number may be used only once.
+    pub(super) fn seal_piece(&self, number: u64, is_last: bool, piece: &mut [u8]) -> Tag {
+        self.cipher()
+            .seal_in_place_separate_tag(nonce(number, is_last), Aad::empty(), piece)
+            // ring refuses inputs of 256 GiB or more; a piece has 64 KiB.
+            .expect("a piece within the cipher's bound")
+    }
+
     /// Decrypts the plaintext `range`. `sealed` must hold exactly the pieces that cover it.
     pub fn open(&self, layout: Layout, range: Range<u64>, sealed: &[u8]) -> Result<Vec<u8>, CryptoError> {
-        self.decrypt(layout, range, sealed, true)
+        self.decrypt(layout, range, copy_of(sealed), 0, true)
+    }
+
+    /// Like [`PayloadKey::open`], in the memory of `buffer`, which has the pieces from `start` on.
+    pub fn open_in_place(
+        &self,
+        layout: Layout,
+        range: Range<u64>,
+        buffer: Vec<u8>,
+        start: usize,
+    ) -> Result<Vec<u8>, CryptoError> {
+        self.decrypt(layout, range, buffer, start, true)
     }
 
     /// Like [`PayloadKey::open`], but without authentication: a damaged byte just yields a wrong plaintext
@@ -74,55 +89,61 @@ impl PayloadKey {
         range: Range<u64>,
         sealed: &[u8],
     ) -> Result<Vec<u8>, CryptoError> {
-        self.decrypt(layout, range, sealed, false)
+        self.decrypt(layout, range, copy_of(sealed), 0, false)
     }
 
     fn decrypt(
         &self,
         layout: Layout,
         range: Range<u64>,
-        sealed: &[u8],
+        mut buffer: Vec<u8>,
+        start: usize,
         checks_tags: bool,
     ) -> Result<Vec<u8>, CryptoError> {
         let pieces = layout.sealed_range(range.clone())?;
-        let expected = pieces.end - pieces.start;
-        if sealed.len() as u64 != expected {
-            return Err(CryptoError::PieceBytes { expected, actual: sealed.len() as u64 });
-        }
-        // This allocation is bounded by `sealed`, which is already in memory.
-        let mut plain = recycle::take(sealed.len());
-        if sealed.is_empty() {
-            return Ok(plain);
+        let (expected, actual) = (pieces.end - pieces.start, buffer.len().saturating_sub(start) as u64);
+        if actual != expected {
+            return Err(CryptoError::PieceBytes { expected, actual });
         }
         let cipher = self.cipher();
         let first = range.start / PIECE_LEN as u64;
-        for (piece, sealed) in (first..).zip(sealed.chunks(SEALED_PIECE_LEN)) {
+        let mut plain_len = 0;
+        for (piece, at) in (first..).zip((start..buffer.len()).step_by(SEALED_PIECE_LEN)) {
             // `sealed_range` ends at a piece's end, and every piece has its tag.
-            let (body, tag) = sealed.split_at(sealed.len() - TAG_LEN);
-            let start = plain.len();
-            plain.extend_from_slice(body);
-            let mut tag_bytes = [0; TAG_LEN];
-            tag_bytes.copy_from_slice(tag);
+            let end = buffer.len().min(at + SEALED_PIECE_LEN) - TAG_LEN;
+            let mut tag = [0; TAG_LEN];
+            tag.copy_from_slice(&buffer[end..end + TAG_LEN]);
             let nonce = nonce(piece, piece + 1 == layout.pieces);
-            let body = &mut plain[start..];
+            // The plaintext is written behind that of the piece before, which closes the gaps of the tags.
+            let (room, from) = (&mut buffer[plain_len..end], at - plain_len..);
             let opened = if checks_tags {
-                cipher.open_in_place_separate_tag(nonce, Aad::empty(), tag_bytes.into(), body, 0..).map(drop)
+                cipher.open_in_place_separate_tag(nonce, Aad::empty(), tag.into(), room, from).map(drop)
             } else {
+                room.copy_within(from, 0);
                 // ChaCha20 decrypts by encrypting again.
-                cipher.seal_in_place_separate_tag(nonce, Aad::empty(), body).map(drop)
+                cipher.seal_in_place_separate_tag(nonce, Aad::empty(), &mut room[..end - at]).map(drop)
             };
             if opened.is_err() {
-                plain.zeroize();
+                buffer.zeroize();
                 return Err(CryptoError::Piece { piece });
             }
+            plain_len += end - at;
             if piece == first {
                 // Trim the bytes before `range` now, while there is only one piece to shift.
-                plain.drain(..(range.start - first * PIECE_LEN as u64) as usize);
+                let skipped = (range.start - first * PIECE_LEN as u64) as usize;
+                buffer.copy_within(skipped..plain_len, 0);
+                plain_len -= skipped;
             }
         }
-        plain.truncate((range.end - range.start) as usize);
-        Ok(plain)
+        buffer.truncate((range.end - range.start) as usize);
+        Ok(buffer)
     }
+}
+
+fn copy_of(sealed: &[u8]) -> Vec<u8> {
+    let mut copy = recycle::take(sealed.len());
+    copy.extend_from_slice(sealed);
+    copy
 }
 
 /// The positions of a payload's pieces, derived from its length.

@@ -2,7 +2,8 @@
 //!
 //! `seal` and `open` keep a whole object in memory, which is possible because the format limits every
 //! object's size. `SealedHeader` is for readers that fetch only the pieces they need: it is created once per
-//! object and then decrypts any range. Deliberately left out: streams, and more than one recipient.
+//! object and then decrypts any range. `stream` writes an object that is never whole in memory.
+//! Deliberately left out: more than one recipient.
 
 use std::ops::Range;
 
@@ -45,6 +46,12 @@ pub fn open(identities: &[Identity], sealed: &[u8]) -> Result<Vec<u8>, CryptoErr
     header.open_range(0..plaintext_len, sealed_len, &sealed[header.header_len..])
 }
 
+/// Like [`open`], in the object's own memory.
+pub fn open_owned(identities: &[Identity], sealed: Vec<u8>) -> Result<Vec<u8>, CryptoError> {
+    let (header, sealed_len) = (open_header(identities, &sealed)?, sealed.len() as u64);
+    header.open_in_place(0..header.plaintext_len(sealed_len)?, sealed_len, sealed, header.header_len)
+}
+
 /// An opened header, used to decrypt any range of its object. Cheap to clone; wiped when dropped.
 #[derive(Clone)]
 pub struct SealedHeader {
@@ -84,6 +91,17 @@ impl SealedHeader {
         pieces: &[u8],
     ) -> Result<Vec<u8>, CryptoError> {
         self.payload_key.open(self.layout(sealed_len)?, plain, pieces)
+    }
+
+    /// Like [`SealedHeader::open_range`], in the memory of `buffer`, which has the pieces from `start` on.
+    pub fn open_in_place(
+        &self,
+        plain: Range<u64>,
+        sealed_len: u64,
+        buffer: Vec<u8>,
+        start: usize,
+    ) -> Result<Vec<u8>, CryptoError> {
+        self.payload_key.open_in_place(self.layout(sealed_len)?, plain, buffer, start)
     }
 
     /// Like [`SealedHeader::open_range`], but damage yields wrong plaintext instead of an error. The caller
@@ -196,6 +214,9 @@ mod tests {
                     assert_eq!(stored, expected_sealed_range(range.clone(), sealed_len).unwrap());
                     let pieces = &sealed[stored.start as usize..stored.end as usize];
                     assert!(pieces.len() <= (end - start).div_ceil(65_536) * 65_552 + 65_552);
+                    let behind = [&[7; 300], pieces].concat();
+                    let in_place = header.open_in_place(range.clone(), sealed_len, behind, 300);
+                    assert_eq!(in_place.unwrap(), plain[start..end]);
                     assert_eq!(header.open_range(range, sealed_len, pieces).unwrap(), plain[start..end]);
                 }
             }

@@ -4,6 +4,7 @@ use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
 
+use crate::base::budget::Budget;
 use crate::base::ids::SegmentName;
 use crate::base::limits;
 use crate::crypto::x25519::Identity;
@@ -18,10 +19,6 @@ use crate::sys::parallel;
 
 /// Maximum number of segments fetched concurrently.
 const AT_ONCE: usize = 8;
-/// Maximum total size of concurrent fetches. A segment takes up to three times its size in memory.
-const AT_ONCE_BYTES: u64 = 32 << 20;
-/// Rows collected from fetched segments before they become a run.
-const BATCH_CHUNKS: usize = 1 << 20;
 /// Maximum number of times to list the segments, if some keep vanishing while they are read.
 const LISTINGS: usize = 5;
 
@@ -87,7 +84,7 @@ impl Segments {
                         }
                     }
                 }
-                if batch.rows.chunks.len() >= BATCH_CHUNKS {
+                if size_of_val(&batch.rows.chunks[..]) >= Budget::of_process().index_bytes() {
                     take(std::mem::take(&mut batch));
                 }
             }
@@ -126,13 +123,15 @@ impl Segments {
 
 /// Groups segments that are fetched together.
 fn portions(missing: &[(&SegmentName, &u64)]) -> impl Iterator<Item = Vec<SegmentName>> {
+    // A segment takes up to three times its size in memory.
+    let max_bytes = Budget::of_process().index_bytes() as u64 / 3 * 2;
     let mut rest = missing.iter().peekable();
     std::iter::from_fn(move || {
         let mut bytes = 0u64;
         let mut names = Vec::new();
         while names.len() < AT_ONCE
             && let Some((name, size)) =
-                rest.next_if(|(_, size)| names.is_empty() || bytes.saturating_add(**size) <= AT_ONCE_BYTES)
+                rest.next_if(|(_, size)| names.is_empty() || bytes.saturating_add(**size) <= max_bytes)
         {
             bytes = bytes.saturating_add(**size);
             names.push(**name);

@@ -136,8 +136,9 @@ pub fn encode_segment(
     let signature = sign(blake3::hash(&body).as_bytes());
     body.extend_from_slice(&signature);
     let mut plain = compress::compress_record(&body, LEVEL).map_err(SegmentError::Compress)?;
+    drop(body);
     pad_with_trailer(&mut plain, &[]);
-    sealed::seal(recipient, &plain).map(Bytes::from).map_err(SegmentError::Crypto)
+    sealed::seal_in_place(recipient, plain).map(Bytes::from).map_err(SegmentError::Crypto)
 }
 
 /// Decodes a segment; the caller checks the signature.

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 
+use crate::base::budget::Budget;
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::index::rows::Location;
@@ -20,7 +21,6 @@ use crate::store::error::StoreError;
 
 const LOCAL_CACHE_BYTES: u64 = 64 << 20;
 const DISTANT_CACHE_BYTES: u64 = 192 << 20;
-const CACHE_MIN_BYTES: u64 = 16 << 20;
 /// What a block takes beside its contents.
 const OVERHEAD_BYTES: u64 = 512;
 /// Shorter chunks are verified at each read, which costs less than remembering them.
@@ -69,10 +69,10 @@ pub struct Blocks {
 }
 
 impl Blocks {
-    pub fn new(source: Arc<Source>, memory_limit: Option<u64>) -> Self {
+    pub fn new(source: Arc<Source>) -> Self {
         let most = if source.current().is_distant() { DISTANT_CACHE_BYTES } else { LOCAL_CACHE_BYTES };
         // Blocks on their way take as much again.
-        let limit_bytes = memory_limit.map_or(most, |limit| (limit / 2).clamp(CACHE_MIN_BYTES, most));
+        let limit_bytes = most.min(Budget::of_process().limit_bytes() / 4);
         Self {
             source,
             cache: Mutex::new(Lru::new(limit_bytes)),

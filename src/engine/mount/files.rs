@@ -48,8 +48,8 @@ pub struct Files {
 }
 
 impl Files {
-    pub fn new(source: Arc<Source>, trees: Arc<Trees>, memory_limit: Option<u64>) -> Self {
-        let blocks = Arc::new(Blocks::new(Arc::clone(&source), memory_limit));
+    pub fn new(source: Arc<Source>, trees: Arc<Trees>) -> Self {
+        let blocks = Arc::new(Blocks::new(Arc::clone(&source)));
         let (ahead, cache) = (Ahead::start(&blocks, &trees), Mutex::new(Lru::new(CACHE_BYTES)));
         Self { source, trees, blocks, ahead, cache, opening_large: Mutex::default() }
     }

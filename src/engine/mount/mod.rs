@@ -47,8 +47,6 @@ pub enum Shown {
 pub struct Options {
     /// Lets other users in, as far as the modes and ACLs in the snapshot allow.
     pub allows_others: bool,
-    /// About how much memory the blocks of file contents may take.
-    pub memory_limit: Option<u64>,
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -81,7 +79,7 @@ pub fn mount(
     point: &Path,
     options: Options,
 ) -> Result<Mounted, MountError> {
-    let view = View::open(Arc::new(Source::new(repository)), shown, options.memory_limit)
+    let view = View::open(Arc::new(Source::new(repository)), shown)
         .map_err(|unread| MountError::Unread { kind: unread.kind, why: unread.why })?;
     let view = Arc::new(view);
     Ok(Mounted { connection: Connection::open(Arc::clone(&view), point, options.allows_others)?, view })

@@ -61,7 +61,7 @@ pub struct View {
 }
 
 impl View {
-    pub fn open(source: Arc<Source>, shown: Shown, memory_limit: Option<u64>) -> Result<Self, Unread> {
+    pub fn open(source: Arc<Source>, shown: Shown) -> Result<Self, Unread> {
         let trees = Arc::new(Trees::new(Arc::clone(&source)));
         let (shelves, root) = match shown {
             Shown::All(filter) => {
@@ -82,7 +82,7 @@ impl View {
         Ok(Self {
             shelves,
             inodes: Mutex::new(Inodes::new(root)),
-            files: Files::new(Arc::clone(&source), Arc::clone(&trees), memory_limit),
+            files: Files::new(Arc::clone(&source), Arc::clone(&trees)),
             trees,
             links: Links::new(Arc::clone(&source)),
             findings: Findings::new(source.repository().clone()),

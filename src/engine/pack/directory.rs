@@ -12,6 +12,8 @@ const MARK: &[u8; 4] = b"LBPD";
 /// First bytes of the trailer.
 const TRAILER_MARK: &[u8; 4] = b"LBPT";
 const VERSION: u8 = 1;
+/// Size of a skippable frame's header.
+const FRAME_HEADER_BYTES: usize = 8;
 /// Size of the directory's header, which precedes the block rows.
 const HEADER_BYTES: usize = 16;
 /// Size of a block row.
@@ -47,11 +49,16 @@ pub struct Directory {
 }
 
 impl Directory {
+    /// The length of a directory's frame, including its header.
+    pub fn encoded_len(blocks: usize, chunks: usize) -> usize {
+        FRAME_HEADER_BYTES + HEADER_BYTES + blocks * BLOCK_BYTES + chunks * CHUNK_BYTES
+    }
+
     /// Appends the directory as a skippable frame; returns its length in bytes, including the header.
     pub fn encode(&self, out: &mut Vec<u8>) -> u32 {
         let start = out.len();
         let chunks: usize = self.blocks.iter().map(|block| block.chunks.len()).sum();
-        let content = HEADER_BYTES + self.blocks.len() * BLOCK_BYTES + chunks * CHUNK_BYTES;
+        let content = Self::encoded_len(self.blocks.len(), chunks) - FRAME_HEADER_BYTES;
         out.extend_from_slice(&DIRECTORY_MAGIC.to_le_bytes());
         out.extend_from_slice(&(content as u32).to_le_bytes());
         out.extend_from_slice(MARK);

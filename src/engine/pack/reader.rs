@@ -61,13 +61,20 @@ impl PackReader {
         self.header.sealed_range(plain, self.sealed_len).map_err(PackError::Crypto)
     }
 
-    /// Decrypts the range `plain`, from exactly the bytes of its [`PackReader::sealed_range`].
+    /// Decrypts the range `plain`. From `start` on, `fetched` is exactly its [`PackReader::sealed_range`]. Unless
+    /// somebody shares the bytes, they are decrypted where they are.
     pub fn open_range<E: std::error::Error>(
         &self,
         plain: Range<u64>,
-        pieces: &[u8],
+        fetched: bytes::Bytes,
+        start: usize,
     ) -> Result<Vec<u8>, PackError<E>> {
-        self.header.open_range(plain, self.sealed_len, pieces).map_err(PackError::Crypto)
+        let opened = if fetched.is_unique() {
+            self.header.open_in_place(plain, self.sealed_len, fetched.into(), start)
+        } else {
+            self.header.open_range(plain, self.sealed_len, fetched.get(start..).unwrap_or_default())
+        };
+        opened.map_err(PackError::Crypto)
     }
 
     /// Fetches and decrypts one range of the plaintext.
@@ -77,7 +84,7 @@ impl PackReader {
         fetch: &mut impl FnMut(Range<u64>) -> Result<bytes::Bytes, E>,
     ) -> Result<Vec<u8>, PackError<E>> {
         let pieces = fetch(self.sealed_range(plain.clone())?).map_err(PackError::Fetch)?;
-        self.open_range(plain, &pieces)
+        self.open_range(plain, pieces, 0)
     }
 
     pub fn read_directory<E: std::error::Error>(

@@ -1,7 +1,8 @@
-//! Writes packs: turns frames into one encrypted object.
+//! Writes packs: turns frames into one encrypted object, in memory or on its way to a store.
 
 use bytes::Bytes;
 
+use crate::base::budget::Budget;
 use crate::base::hex;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
@@ -10,15 +11,66 @@ use crate::crypto::derive::random_bytes;
 use crate::crypto::error::CryptoError;
 use crate::crypto::sealed;
 use crate::crypto::x25519::Recipient;
-use crate::pack::directory::{Block, Directory, Trailer};
-use crate::pack::padding::pad_with_trailer;
+use crate::pack::directory::{Block, Directory, TRAILER_BYTES, Trailer};
+use crate::pack::padding::{pad_after, padding_bytes};
 
-/// Collects blocks until there are enough for a pack.
+/// A pack that is nearly full ends early if its padding would be at most this fraction of it.
+const PADDING_PARTS: u64 = 256;
+
+/// What is in a pack so far, without the frames themselves.
+#[derive(Debug)]
+pub struct Contents {
+    directory: Directory,
+    frame_bytes: usize,
+    chunk_count: usize,
+}
+
+impl Contents {
+    pub fn new(kind: ChunkKind) -> Self {
+        Self { directory: Directory { kind, blocks: Vec::new() }, frame_bytes: 0, chunk_count: 0 }
+    }
+
+    /// Adds a block: the length of its zstd frame, and its chunks in order.
+    pub fn push(&mut self, frame_len: usize, chunks: Vec<(ChunkId, u32)>) {
+        let raw_len = chunks.iter().map(|(_, len)| len).sum();
+        // A pack is finished long before it reaches 4 GiB (see `is_full`), so offsets fit.
+        let (offset, frame_len) = (self.frame_bytes as u32, frame_len as u32);
+        self.frame_bytes += frame_len as usize;
+        self.chunk_count += chunks.len();
+        self.directory.blocks.push(Block { offset, frame_len, raw_len, chunks });
+    }
+
+    /// Whether a pack that aims for `target_bytes` should end here. From three quarters of that on, it ends
+    /// where little padding is needed.
+    pub fn is_full(&self, target_bytes: usize) -> bool {
+        let directory_bytes = Directory::encoded_len(self.directory.blocks.len(), self.chunk_count);
+        let bytes = self.frame_bytes + directory_bytes;
+        let is_snug = || padding_bytes(bytes as u64, TRAILER_BYTES) <= bytes as u64 / PADDING_PARTS;
+        bytes >= target_bytes
+            || self.chunk_count >= Budget::of_process().segment_chunks() / 2
+            || bytes >= target_bytes / 4 * 3 && is_snug()
+    }
+
+    /// Total size of the frames added so far.
+    pub fn frame_bytes(&self) -> usize {
+        self.frame_bytes
+    }
+
+    /// Appends what follows the frames to `out`: the directory, the padding and the trailer.
+    pub fn finish(self, out: &mut Vec<u8>) -> Directory {
+        let directory_offset = self.frame_bytes as u64;
+        let directory_len = self.directory.encode(out);
+        let trailer = Trailer { directory_offset, directory_len };
+        pad_after(directory_offset + u64::from(directory_len), out, &trailer.encode());
+        self.directory
+    }
+}
+
+/// Collects blocks in memory until there are enough for a pack.
 #[derive(Debug)]
 pub struct PackWriter {
     plain: Vec<u8>,
-    directory: Directory,
-    chunk_count: usize,
+    contents: Contents,
 }
 
 /// An encrypted pack with its name, ready to be stored.
@@ -33,7 +85,7 @@ pub struct SealedPack {
 
 impl PackWriter {
     pub fn create(kind: ChunkKind) -> Self {
-        Self { plain: Vec::new(), directory: Directory { kind, blocks: Vec::new() }, chunk_count: 0 }
+        Self { plain: Vec::new(), contents: Contents::new(kind) }
     }
 
     /// Adds a block: its zstd frame, its length before compression, and its chunks in order.
@@ -42,42 +94,36 @@ impl PackWriter {
         if self.plain.capacity() == 0 {
             // Allocate the full size up front: untouched memory costs nothing, and the pack is encrypted in
             // place.
-            self.plain = recycle::take(limits::PACK_TARGET_BYTES / 8 * 9);
+            self.plain = recycle::take(room_for(Budget::of_process().pack_bytes()));
         }
-        // A pack is finished long before it reaches 4 GiB (see `is_full`), so offsets fit.
-        let offset = self.plain.len() as u32;
         self.plain.extend_from_slice(frame);
-        self.chunk_count += chunks.len();
-        self.directory.blocks.push(Block { offset, frame_len: frame.len() as u32, raw_len, chunks });
+        self.contents.push(frame.len(), chunks);
     }
 
-    /// Whether the pack has reached its target and should be finished.
-    pub fn is_full(&self) -> bool {
-        self.plain.len() >= limits::PACK_TARGET_BYTES || self.chunk_count >= limits::PACK_MAX_CHUNKS / 16
-    }
-
-    /// Total size of the frames added so far.
-    pub fn frame_bytes(&self) -> usize {
-        self.plain.len()
+    /// See [`Contents::is_full`].
+    pub fn is_full(&self, target_bytes: usize) -> bool {
+        self.contents.is_full(target_bytes)
     }
 
     pub fn is_empty(&self) -> bool {
-        self.directory.blocks.is_empty()
+        self.contents.directory.blocks.is_empty()
     }
 
     /// Adds the directory and padding, and encrypts the pack for `recipient`.
     pub fn finish(mut self, recipient: &Recipient) -> Result<SealedPack, CryptoError> {
-        let directory_offset = self.plain.len() as u64;
-        let directory_len = self.directory.encode(&mut self.plain);
-        let trailer = Trailer { directory_offset, directory_len };
-        pad_with_trailer(&mut self.plain, &trailer.encode());
+        let directory = self.contents.finish(&mut self.plain);
         let body = recycle::into_bytes(sealed::seal_in_place(recipient, self.plain)?);
-        Ok(SealedPack { name: new_name(self.directory.kind), body, directory: self.directory })
+        Ok(SealedPack { name: new_name(directory.kind), body, directory })
     }
 }
 
+/// Room for a pack that aims for `target_bytes`, with its last block and its padding.
+pub fn room_for(target_bytes: usize) -> usize {
+    target_bytes + target_bytes / 16 + 2 * limits::BLOCK_TARGET_BYTES
+}
+
 /// A random name. Its first digit distinguishes packs of trees from packs of contents (`META_PACK_DIGIT`).
-fn new_name(kind: ChunkKind) -> PackName {
+pub fn new_name(kind: ChunkKind) -> PackName {
     loop {
         let name: [u8; 16] = random_bytes();
         let is_meta = hex::encode(&name[..1]).starts_with(limits::META_PACK_DIGIT);

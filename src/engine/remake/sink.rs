@@ -6,8 +6,8 @@ use std::thread;
 use bytes::Bytes;
 use crossbeam_channel::{Receiver, Sender, bounded};
 
+use crate::backup::blocks::BlockWriter;
 use crate::backup::error::BackupError;
-use crate::backup::storer::BlockWriter;
 use crate::base::ids::{ChunkId, ChunkKind};
 use crate::base::limits;
 use crate::remake::error::RemakeError;
@@ -73,7 +73,7 @@ impl Sink<'_> {
         if !self.place.storer.has(&id) {
             self.batch_bytes += plain.len();
             self.batch.push((kind, id, plain));
-            if self.batch_bytes >= limits::BLOCK_TARGET_BYTES {
+            if self.batch_bytes >= self.place.storer.block_bytes() {
                 self.pass_on();
             }
         }

@@ -238,7 +238,7 @@ impl Config {
 
     /// Reads and verifies the config and any rotated keys, and applies the lock policy to `client`.
     pub fn load(client: &Client) -> Result<Self, ConfigError> {
-        // Read sequentially, because only the first request gets a clear error for wrong credentials.
+        // The config comes first, because its errors tell what is wrong with the address or the credentials.
         let mut config = Self::load_first(client)?;
         if let Some(number) = generations::newest(client)? {
             generations::extend(client, number, &mut config.public)?;

@@ -62,7 +62,7 @@ pub enum Kept {
     Here(EvidenceError),
 }
 
-fn directory() -> String {
+pub(super) fn directory() -> String {
     format!("{EVIDENCE_PREFIX}{}/", PLACE.join("/"))
 }
 

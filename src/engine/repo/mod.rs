@@ -31,6 +31,7 @@ pub mod lookup;
 pub mod noted;
 pub mod open;
 pub mod pin;
+pub mod prefetch;
 pub mod publisher;
 pub mod read;
 pub mod record;

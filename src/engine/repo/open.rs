@@ -91,7 +91,7 @@ impl Repository {
         // Checked first, so that the identities are not even tried on a substituted repository.
         check_fingerprint(&client, &config, pinned, &paths)?;
         let known = Known::of(&paths.state, &client.location());
-        let hint = known.slot(role);
+        let hint = known.likely_slot(role);
         let keyring =
             open_any(&client, &config, identities, &SlotPreference { role, slot: hint.as_deref() })?;
         if keyring.role() >= role {

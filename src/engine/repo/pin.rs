@@ -98,6 +98,12 @@ impl Known {
         SlotName::parse(&name).map(|_| name)
     }
 
+    /// The slot to try first for `role`: its own, or one that a lesser command has used and that suffices.
+    pub fn likely_slot(&self, role: Role) -> Option<String> {
+        let suffices = |name: &String| SlotName::parse(name).is_some_and(|name| name.role >= role);
+        self.slot(role).or_else(|| self.slot(Role::Writer).filter(suffices))
+    }
+
     pub fn remember_slot(&self, role: Role, name: &str) {
         if SlotName::parse(name).is_none() || self.slot(role).as_deref() == Some(name) {
             return;
@@ -180,6 +186,9 @@ mod tests {
         known.remember_slot(Role::Writer, "writer-web1-00000000");
         known.remember_slot(Role::Restorer, "the exported key");
         assert_eq!(known.slot(Role::Writer).as_deref(), Some("writer-web1-00000000"));
+        assert_eq!(known.likely_slot(Role::Restorer), None);
+        known.remember_slot(Role::Writer, "restorer-web1-00000000");
+        assert_eq!(known.likely_slot(Role::Restorer).as_deref(), Some("restorer-web1-00000000"));
         assert_eq!(known.slot(Role::Restorer), None);
         std::fs::write(known.slot_path(Role::Writer), "../../etc/passwd").unwrap();
         assert_eq!(known.slot(Role::Writer), None);

@@ -3,11 +3,12 @@
 //! Recent blocks are kept in memory, because chunks of the same block are usually needed together.
 
 mod ahead;
+mod cache;
 mod salvage;
 mod search;
 mod spans;
 
-use std::collections::{BTreeSet, HashMap, VecDeque};
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -15,8 +16,8 @@ use bytes::Bytes;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
-use crate::base::limits;
 use crate::base::secret::Secret32;
+use crate::base::{limits, recycle};
 use crate::compress::{CompressError, Decompressor};
 use crate::crypto::x25519::Identity;
 use crate::index::cache::Index;
@@ -27,13 +28,12 @@ use crate::repo::damage::KnownDamage;
 use crate::repo::keyring::KeyError;
 use crate::repo::open::Repository;
 use crate::repo::read::ahead::ReadAhead;
+use crate::repo::read::cache::BlockCache;
 use crate::repo::tree::{self, ChunkList, Entry, LeftOut, TreeError};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::refetch::with_refetch;
 
-/// Maximum bytes of decompressed blocks in the cache.
-const BLOCK_CACHE_BYTES: usize = 64 << 20;
 /// Maximum number of cached pack headers.
 const READERS_MAX: usize = 4096;
 
@@ -101,19 +101,6 @@ pub struct IndexedRepository {
     rescuing: Mutex<()>,
     /// True after searching all packs for chunks that are not in the index.
     searched: Mutex<bool>,
-}
-
-#[derive(Default)]
-struct BlockCache {
-    blocks: HashMap<(PackName, u32), Bytes>,
-    order: VecDeque<(PackName, u32)>,
-    bytes: usize,
-}
-
-impl std::fmt::Debug for BlockCache {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "BlockCache({} blocks)", self.blocks.len())
-    }
 }
 
 impl IndexedRepository {
@@ -328,11 +315,9 @@ impl IndexedRepository {
             return read;
         }
         let reader = self.pack_reader(&pack.name, pack.kind, pack.sealed_len)?;
-        reader.read_range(plain, &mut |range| self.fetch_ahead(pack, range)).map_err(|error| {
-            self.forget_ahead(&pack.name);
-            self.readers.lock().unwrap_or_else(PoisonError::into_inner).remove(&pack.name);
-            pack_error(pack.name, error)
-        })
+        reader
+            .read_range(plain, &mut |range| self.fetch_ahead(pack, range))
+            .map_err(|error| self.distrust(pack, error))
     }
 
     /// Reads the range from each copy, until `is_right` accepts one.
@@ -363,10 +348,10 @@ impl IndexedRepository {
     /// The block at `location`; its chunks are not verified yet.
     pub fn read_block(&self, location: &Location) -> Result<Bytes, ReadError> {
         let key = (location.pack, location.block_offset);
-        if let Some(block) = self.blocks.lock().unwrap_or_else(PoisonError::into_inner).blocks.get(&key)
+        if let Some(block) = self.blocks.lock().unwrap_or_else(PoisonError::into_inner).get(&key)
             && block.len() == location.raw_len as usize
         {
-            return Ok(block.clone());
+            return Ok(block);
         }
         let mut decompressor = Decompressor::new().map_err(ReadError::Setup)?;
         let start = u64::from(location.block_offset);
@@ -375,6 +360,7 @@ impl IndexedRepository {
         let block = decompressor
             .decompress(&frame, location.raw_len as usize)
             .map_err(|error| pack_error(location.pack, PackError::Block(error)))?;
+        recycle::give(frame);
         let block = Bytes::from(block);
         self.keep(key, &block);
         Ok(block)
@@ -386,19 +372,7 @@ impl IndexedRepository {
     }
 
     fn keep(&self, key: (PackName, u32), block: &Bytes) {
-        let mut cache = self.blocks.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(old) = cache.blocks.insert(key, block.clone()) {
-            cache.bytes = cache.bytes + block.len() - old.len();
-            return;
-        }
-        cache.order.push_back(key);
-        cache.bytes += block.len();
-        while cache.bytes > BLOCK_CACHE_BYTES {
-            let Some(oldest) = cache.order.pop_front() else { break };
-            if let Some(gone) = cache.blocks.remove(&oldest) {
-                cache.bytes -= gone.len();
-            }
-        }
+        self.blocks.lock().unwrap_or_else(PoisonError::into_inner).insert(key, block.clone());
     }
 
     /// Calls `take` with each id of `list` in order; an indirect list is read one chunk at a time.

@@ -5,6 +5,8 @@
 //! rereads the newest record: a backup that garbage collection has invalidated restarts instead of reporting
 //! success. A separate session record makes collectors wait, but safety does not depend on it.
 
+use std::fs;
+use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
@@ -127,6 +129,8 @@ pub struct Session {
     standing: Standing,
     epoch: u64,
     chain: Mutex<SegmentChain>,
+    /// See [`Session::note_in`].
+    note: Option<PathBuf>,
 }
 
 /// A session whose record is stored, but which has not read the epoch record yet.
@@ -174,7 +178,7 @@ impl Announced {
             }
             Ok((standing, epoch)) => {
                 let chain = Mutex::default();
-                Ok(Session { client: client.clone(), id, host, key, standing, epoch, chain })
+                Ok(Session { client: client.clone(), id, host, key, standing, epoch, chain, note: None })
             }
             Err(error) => {
                 let _ = delete::one(client, &key);
@@ -213,6 +217,23 @@ impl Session {
 
     pub fn key(&self) -> &Key {
         &self.key
+    }
+
+    /// Keeps the key of the session's record in the file `note` for as long as the record exists. A record
+    /// that the file names already was left by an interrupted run; it is deleted, so that `prune` does not wait
+    /// for it. Errors are ignored: at worst `prune` has to wait.
+    pub fn note_in(&mut self, note: PathBuf) {
+        if let Ok(left) = fs::read_to_string(&note) {
+            let _ = withdraw(&self.client, &left);
+        }
+        let _ = fs::write(&note, self.key.as_str());
+        self.note = Some(note);
+    }
+
+    fn end(&self) {
+        if delete::one(&self.client, &self.key).is_ok() {
+            let _ = self.note.as_ref().map(fs::remove_file);
+        }
     }
 
     /// The epoch number for the session's snapshot.
@@ -266,10 +287,8 @@ impl Session {
         };
         // Read the epoch after storing the snapshot: any later collection will see it before deleting
         // anything.
-        let (_, newest) = beside(
-            || delete::one(&self.client, &self.key),
-            || epoch_store::newest_since(&self.client, keyring, &self.standing.epoch),
-        );
+        let ((), newest) =
+            beside(|| self.end(), || epoch_store::newest_since(&self.client, keyring, &self.standing.epoch));
         let newest = newest?;
         let (known, found) = (self.epoch, newest.number);
         if found < known {
@@ -302,6 +321,6 @@ impl Session {
 
     /// Ends without a snapshot; the next backup uses the published segments.
     pub fn abandon(self) {
-        let _ = delete::one(&self.client, &self.key);
+        self.end();
     }
 }

@@ -8,6 +8,7 @@
 //! If a directory was not backed up completely, the first line of its tree lists what is missing, so that
 //! `restore --delete` spares excluded entries and a restore can report unreadable ones.
 
+mod decoder;
 mod left_out;
 
 use std::io::BufRead as _;
@@ -19,6 +20,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::ids::ChunkId;
 use crate::base::limits;
 use crate::base::time::Timestamp;
+pub use crate::repo::tree::decoder::Decoder;
 pub use crate::repo::tree::left_out::LeftOut;
 use crate::sys::stat::{FileKind, Stat};
 
@@ -231,20 +233,8 @@ pub fn decode_tree(tree: &[u8]) -> Result<Vec<Entry>, TreeError> {
 
 /// Decodes the entries of a whole tree, sorted and checked, and the names that were left out.
 pub fn decode_directory(tree: &[u8]) -> Result<(Vec<Entry>, LeftOut), TreeError> {
-    let mut entries: Vec<Entry> = Vec::new();
-    let mut left_out = LeftOut::default();
-    for (index, text) in tree.split_inclusive(|byte| *byte == b'\n').enumerate() {
-        if index == 0 && text.starts_with(left_out::MARK) {
-            left_out = LeftOut::decode(text)?;
-            continue;
-        }
-        let entry = decode_entry(text, index + 1)?;
-        if entries.last().is_some_and(|last| last.name >= entry.name) {
-            return Err(TreeError::Value { line: index + 1, what: "names are not in ascending order" });
-        }
-        entries.push(entry);
-    }
-    Ok((entries, left_out))
+    let mut decoder = Decoder::default();
+    Ok((decoder.push(tree)?, decoder.finish()?))
 }
 
 /// The lines of a tree that hold entries, with their numbers for [`decode_entry`].

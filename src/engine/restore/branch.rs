@@ -8,8 +8,8 @@ use crate::filter::DirFilter;
 use crate::repo::tree::{Entry, LeftOut};
 use crate::restore::error::RestoreError;
 use crate::restore::items::{Action, Item};
+use crate::restore::listing::Listing;
 use crate::restore::options::Overwrite;
-use crate::restore::scope::check_names;
 use crate::restore::spellings;
 use crate::restore::strays::begins_another;
 use crate::restore::walk::{Existing, Frame, Scope, Walk};
@@ -92,7 +92,7 @@ impl Walk<'_> {
             return Ok(None);
         }
         let Some((entries, left_out)) = self.entries_of(item, entry, frames)? else { return Ok(None) };
-        self.note_directory(entry, is_way, entries.is_empty());
+        self.note_directory(entry, is_way, entries.names().len() == 0);
         let existing = match there.as_ref().map(|there| self.enter(there, above, entry, frames.len())) {
             Some(Err(error)) => {
                 self.refuse(item, chain(&error));
@@ -107,7 +107,7 @@ impl Walk<'_> {
         let frame = Frame {
             item,
             tree: entry.chunks.clone(),
-            entries: Vec::new().into_iter(),
+            entries: Listing::default(),
             base: destination.or_else(|| above.base.clone()),
             boundary: self.boundary_of(above, stat.as_ref(), scope),
             rules,
@@ -121,7 +121,7 @@ impl Walk<'_> {
         self.note_unread(&frame, &entries, &left_out);
         let may_delete = !is_way && entry.fault.is_none();
         may_delete.then(|| self.plan_deletions(&frame, &entries, &left_out)).transpose()?;
-        Ok(Some(Frame { entries: entries.into_iter(), ..frame }))
+        Ok(Some(Frame { entries, ..frame }))
     }
 
     /// Returns the backup's filter rules for this directory, and the names in `entries` that collide with
@@ -129,7 +129,7 @@ impl Walk<'_> {
     fn inside(
         &mut self,
         above: &Frame,
-        entries: &[Entry],
+        entries: &Listing,
         there: Option<&Stat>,
         existing: Option<&Existing>,
     ) -> (Option<DirFilter>, HashSet<Vec<u8>>) {
@@ -179,18 +179,15 @@ impl Walk<'_> {
         item: u32,
         entry: &Entry,
         frames: &[Frame],
-    ) -> Result<Option<(Vec<Entry>, LeftOut)>, RestoreError> {
+    ) -> Result<Option<(Listing, LeftOut)>, RestoreError> {
         let repeats = |frame: &Frame| frame.tree == entry.chunks && !entry.chunks.ids.is_empty();
         let why = if frames.len() >= limits::TREE_DEPTH_MAX {
             "the snapshot's directories are nested too deep".to_owned()
         } else if frames.iter().any(repeats) {
             "the directory contains itself: the snapshot was forged".to_owned()
         } else {
-            match self.source.directory(&entry.chunks) {
-                Ok(directory) => match check_names(&directory.0) {
-                    Ok(()) => return Ok(Some(directory)),
-                    Err(why) => why.to_owned(),
-                },
+            match Listing::read(self.source, &entry.chunks) {
+                Ok(directory) => return Ok(Some(directory)),
                 Err(error) if error.kind == ErrorKind::Damage => chain(&error),
                 Err(error) => return Err(error.into()),
             }

@@ -6,16 +6,18 @@ use std::io;
 use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, PoisonError};
 
+use bytes::Bytes;
+
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::hex;
 use crate::base::ids::ChunkId;
-use crate::base::recycle;
+use crate::base::limits;
 use crate::compress::Decompressor;
 use crate::restore::dirs::Dirs;
 use crate::restore::items::{Hole, Placement};
 use crate::restore::journal::path_hash;
 use crate::restore::run::{Run, Slot, WriteMode};
-use crate::restore::schedule::{Job, Schedule, Span};
+use crate::restore::schedule::{Job, Schedule};
 use crate::restore::source::SourceError;
 use crate::sys::error::{SysError, SysResult, show_path};
 use crate::sys::habits;
@@ -55,44 +57,16 @@ impl<'r> Writer<'r> {
             what: "zstd cannot be set up".into(),
             source: Some(Box::new(error)),
         })?;
-        Ok(Self { run, dirs: run.dirs(), decompressor, block: Vec::new(), checked: HashMap::new() })
+        // Untouched memory costs nothing, whereas growing leaves the old buffer behind.
+        let block = Vec::with_capacity(2 * limits::BLOCK_TARGET_MAX_BYTES);
+        Ok(Self { run, dirs: run.dirs(), decompressor, block, checked: HashMap::new() })
     }
 
-    /// Writes the contents of one span; `read` is its data, or the reason why it could not be fetched.
-    pub fn write_span(&mut self, schedule: &Schedule, span: &Span, read: Result<Vec<u8>, SourceError>) {
-        let run = self.run;
-        let jobs = &schedule.jobs[span.jobs.clone()];
-        match read {
-            Ok(plain) => {
-                for job in jobs {
-                    if run.stopped() {
-                        return;
-                    }
-                    let block = &run.plan.blocks[job.block as usize];
-                    let start = (u64::from(block.offset) - span.plain.start) as usize;
-                    let frame = plain.get(start..start + block.frame_len as usize).unwrap_or_default();
-                    self.write_block(schedule, job, Ok(frame));
-                }
-                recycle::give(plain);
-            }
-            Err(error) if error.kind == ErrorKind::Damage && jobs.len() > 1 => {
-                // Part of it may still be intact: try each block separately.
-                for (at, job) in jobs.iter().enumerate() {
-                    let block = &run.plan.blocks[job.block as usize];
-                    let at = span.jobs.start + at;
-                    let plain = u64::from(block.offset)..block.end();
-                    let one = Span { pack: span.pack, plain, jobs: at..at + 1 };
-                    self.write_span(schedule, &one, run.read_span(&one));
-                }
-            }
-            Err(error) if error.kind == ErrorKind::Damage => {
-                let why = chain(&error);
-                jobs.iter().for_each(|job| self.write_block(schedule, job, Err(&why)));
-            }
-            Err(error) => run.stop(error.into()),
-        }
-        if let Err(error) = run.journal.flush() {
-            run.stop(error);
+    /// Writes the contents of a job's block; `frame` is its data, or the reason why it could not be read.
+    pub fn write_job(&mut self, schedule: &Schedule, job: &Job, frame: Result<Bytes, String>) {
+        self.write_block(schedule, job, frame);
+        if let Err(error) = self.run.journal.flush() {
+            self.run.stop(error);
         }
     }
 
@@ -108,19 +82,17 @@ impl<'r> Writer<'r> {
         }
     }
 
-    /// Writes the contents of a block; `frame` is its data, or the reason why it could not be read.
-    fn write_block(&mut self, schedule: &Schedule, job: &Job, frame: Result<&[u8], &str>) {
+    fn write_block(&mut self, schedule: &Schedule, job: &Job, frame: Result<Bytes, String>) {
         let run = self.run;
         let found = &run.plan.blocks[job.block as usize];
         let mut block = std::mem::take(&mut self.block);
-        let decoded = frame.map_err(str::to_owned).and_then(|frame| {
-            let decoded = self.decompressor.decompress_into(frame, found.raw_len as usize, &mut block);
+        let decoded = frame.and_then(|frame| {
+            let decoded = self.decompressor.decompress_into(&frame, found.raw_len as usize, &mut block);
             let name = run.plan.packs[found.pack as usize].name;
             decoded.map_err(|error| format!("pack {name} is damaged: {}", chain(&error)))
         });
-        if (decoded.is_err() || !run.is_right(schedule, job, &block))
-            && let Some(better) = run.better_block(schedule, job)
-        {
+        let is_right = decoded.is_ok() && run.is_right(schedule, job, &block);
+        if !is_right && let Some(better) = run.better_block(schedule, job) {
             block = better;
         } else if let Err(why) = decoded {
             self.lose_block(schedule, job, &why);
@@ -133,7 +105,7 @@ impl<'r> Writer<'r> {
         let (mut files, mut bytes) = (0, 0);
         for group in numbers.chunk_by(|one, two| same_item(placements, *one, *two)) {
             let item = placements[group[0] as usize].item;
-            match self.write_group(item, group, &block) {
+            match self.write_group(item, group, &block, is_right) {
                 Ok(written) => bytes += written,
                 Err(WriteFailure::System(error)) => run.fail(item, &error),
                 Err(WriteFailure::Damage(why)) => run.fail_text(item, why, true),
@@ -148,14 +120,21 @@ impl<'r> Writer<'r> {
         self.block = block;
     }
 
-    /// Writes one file's pieces of a block; returns the number of bytes written.
-    fn write_group(&mut self, number: u32, group: &[u32], block: &[u8]) -> Result<u64, WriteFailure> {
+    /// Writes one file's pieces of a block, which are checked unless all that is needed of it `is_right`.
+    /// Returns the number of bytes written.
+    fn write_group(
+        &mut self,
+        number: u32,
+        group: &[u32],
+        block: &[u8],
+        is_right: bool,
+    ) -> Result<u64, WriteFailure> {
         let run = self.run;
         let items = &run.plan.items;
         if run.has_failed(number) {
             return Err(WriteFailure::Before);
         }
-        for at in group {
+        for at in group.iter().filter(|_| !is_right) {
             self.check(&items.placements()[*at as usize], block)?;
         }
         let item = items.get(number);
@@ -331,7 +310,7 @@ impl Run<'_> {
         let size = self.plan.items.get(number).size;
         content::set_len(file, size)?;
         if self.is_dense(number) && size >= PREALLOCATE_MIN_BYTES {
-            content::preallocate(file, 0, size)?;
+            content::expect_room(file, size)?;
         }
         Ok(())
     }
@@ -462,7 +441,7 @@ fn pieces<'b>(
     };
     group.chunk_by(follows).map(move |run| {
         let (first, last) = (&placements[run[0] as usize], &placements[run[run.len() - 1] as usize]);
-        // In bounds: `check` has already sliced and verified each piece.
+        // In bounds: each piece has been sliced and verified.
         (first.content_at, &block[first.offset as usize..(last.offset + last.len) as usize])
     })
 }

@@ -6,6 +6,7 @@ use std::sync::PoisonError;
 
 use crate::repo::tree::{Entry, EntryKind, LeftOut};
 use crate::restore::items::ROOT;
+use crate::restore::listing::Listing;
 use crate::restore::run::Run;
 use crate::restore::scope::is_below;
 use crate::restore::selection::Verdict;
@@ -28,13 +29,13 @@ impl Walk<'_> {
     }
 
     /// Records requested entries in the directory of `frame` that the backup could not read.
-    pub(super) fn note_unread(&mut self, frame: &Frame, entries: &[Entry], left_out: &LeftOut) {
+    pub(super) fn note_unread(&mut self, frame: &Frame, entries: &Listing, left_out: &LeftOut) {
         if !frame.scope.asked {
             return;
         }
         let at = self.path.len();
         for name in &left_out.unread {
-            if entries.binary_search_by(|entry| entry.name.cmp(name)).is_ok() {
+            if entries.has(name) {
                 continue;
             }
             self.path.push(b'/');

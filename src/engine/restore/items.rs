@@ -1,4 +1,4 @@
-//! The entries of a plan, stored compactly: a million files fit in a few hundred megabytes.
+//! The entries of a plan, stored compactly: about 150 bytes a file, in tables that can move to the disk.
 //!
 //! Names share one arena, equal owners and attribute lists are stored once, and uncommon metadata (holes,
 //! link targets, reasons) is kept separately. The chunks of a file are *placements*: which bytes of which
@@ -11,6 +11,7 @@ use crate::base::ids::ChunkId;
 use crate::base::time::Timestamp;
 use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::error::RestoreError;
+use crate::sys::table::Table;
 
 /// Maximum entries in a plan. Guards against trees crafted to exhaust memory by repeating subtrees.
 pub const ITEMS_MAX: usize = 1 << 27;
@@ -40,7 +41,7 @@ pub enum Action {
     Lost,
 }
 
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub struct Item {
     name_at: u64,
     pub size: u64,
@@ -119,7 +120,7 @@ impl Owner {
 }
 
 /// A part of a block that belongs in a file.
-#[derive(Clone, Debug)]
+#[derive(Clone, Copy, Debug)]
 pub struct Placement {
     pub id: ChunkId,
     pub block: u32,
@@ -133,13 +134,13 @@ pub struct Placement {
 /// All entries; each directory comes before its contents.
 #[derive(Debug, Default)]
 pub struct Items {
-    names: Vec<u8>,
-    list: Vec<Item>,
+    names: Table<u8>,
+    list: Table<Item>,
     extras: Vec<Extra>,
     owners: Vec<Owner>,
     owner_numbers: HashMap<Owner, u32>,
     shared_xattrs: HashMap<XattrList, ()>,
-    placements: Vec<Placement>,
+    placements: Table<Placement>,
 }
 
 /// Names and values of extended attributes. Entries with identical lists share one allocation.

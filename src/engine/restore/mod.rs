@@ -33,6 +33,7 @@ pub mod incomplete;
 pub mod items;
 pub mod journal;
 mod leaf;
+mod listing;
 mod logs;
 mod marks;
 mod nodes;

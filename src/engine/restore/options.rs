@@ -1,13 +1,14 @@
 //! Options of a restore.
 //!
 //! Each request to a remote store costs a round trip. A remote restore therefore makes a few large concurrent
-//! requests, up to a whole pack each, even if they include unneeded gaps. All requests share one memory
+//! requests, even if they include unneeded gaps. All requests share one memory
 //! budget.
 
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 
+use crate::base::budget::Budget;
 use crate::sys::exact_path;
 use crate::sys::parallel;
 use crate::text::escape;
@@ -15,16 +16,12 @@ use crate::text::escape;
 /// Largest gap between two needed blocks that is read through to save a request, on a local store.
 const LOCAL_GAP_BYTES: u64 = 64 << 10;
 /// Maximum request size on a local store, which also bounds the encrypted data held per worker.
-const SPAN_MAX_BYTES: u64 = 4 << 20;
+const SPAN_MAX_BYTES: u64 = 2 << 20;
 /// Largest gap read through on a remote store: the data an 80 MB/s link carries in a 50 ms round trip.
 const REMOTE_GAP_BYTES: u64 = 4 << 20;
-/// Maximum request size on a remote store: a whole pack, if all threads together stay within
-/// [`REMOTE_BUDGET_BYTES`].
-const REMOTE_SPAN_MAX_BYTES: u64 = 40 << 20;
-/// Approximate limit for the data that all threads hold, encrypted and decrypted.
-const REMOTE_BUDGET_BYTES: u64 = 768 << 20;
-/// Memory for everything else in the process, including buffers kept for reuse.
-const REMOTE_REST_BYTES: u64 = 192 << 20;
+/// Maximum request size on a remote store. Larger ones are no faster, and leave the writing threads idle until
+/// the first arrives.
+const REMOTE_SPAN_MAX_BYTES: u64 = 8 << 20;
 /// Minimum and maximum fetching threads. Fewer would leave a remote store idle; more would use memory without
 /// being faster.
 const REMOTE_FETCHERS: (usize, usize) = (4, 8);
@@ -169,32 +166,25 @@ impl RestoreOptions {
     }
 
     /// Adapts these options to a remote store: a few large, concurrent requests.
-    pub fn from_afar(self, memory_limit: Option<u64>) -> Self {
+    pub fn from_afar(self, budget: Budget) -> Self {
         let workers = parallel::workers(self.workers).min(REMOTE_WORKERS_MAX);
-        let fetchers = workers.clamp(REMOTE_FETCHERS.0, REMOTE_FETCHERS.1);
-        let limit = memory_limit.unwrap_or(u64::MAX);
-        let budget = limit.saturating_sub(REMOTE_REST_BYTES).min(REMOTE_BUDGET_BYTES);
-        // A fetching thread holds a span both encrypted and decrypted, a writing thread only decrypted.
-        let share = budget / (2 * fetchers + workers) as u64;
-        let span_max_bytes = share.clamp(SPAN_MAX_BYTES, REMOTE_SPAN_MAX_BYTES);
+        let fetchers = (budget.fetch_bytes() / (REMOTE_SPAN_MAX_BYTES / 2) as usize)
+            .clamp(REMOTE_FETCHERS.0, REMOTE_FETCHERS.1);
+        let span_max_bytes = ((budget.fetch_bytes() / fetchers) as u64).min(REMOTE_SPAN_MAX_BYTES);
         Self { workers, fetchers, gap_bytes: REMOTE_GAP_BYTES, span_max_bytes, ..self }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::{REMOTE_SPAN_MAX_BYTES, RestoreOptions, SPAN_MAX_BYTES};
+    use super::{Budget, REMOTE_SPAN_MAX_BYTES, RestoreOptions};
 
     #[test]
-    fn a_limit_of_memory_makes_requests_smaller() {
-        let span = |limit| {
-            let options = RestoreOptions { workers: 4, ..RestoreOptions::new("/", "/") };
-            options.from_afar(limit).span_max_bytes
-        };
-        assert_eq!(span(None), REMOTE_SPAN_MAX_BYTES);
-        assert_eq!(span(Some(4 << 30)), REMOTE_SPAN_MAX_BYTES);
-        assert_eq!(span(Some(400 << 20)), (208 << 20) / 12);
-        assert_eq!(span(Some(224 << 20)), SPAN_MAX_BYTES);
-        assert_eq!(span(Some(0)), SPAN_MAX_BYTES);
+    fn all_requests_together_stay_within_the_budget() {
+        for budget in [0, 100 << 20, 128 << 20, 200 << 20, 1 << 30].map(Budget::new) {
+            let options = RestoreOptions::new("/", "/").from_afar(budget);
+            assert!(options.fetchers as u64 * options.span_max_bytes <= budget.fetch_bytes() as u64);
+            assert_eq!(options.span_max_bytes == REMOTE_SPAN_MAX_BYTES, budget.limit_bytes() == 1 << 30);
+        }
     }
 }

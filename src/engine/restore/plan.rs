@@ -20,6 +20,7 @@ use crate::restore::summary::Incomplete;
 use crate::restore::trust::{Trust, Withheld};
 use crate::restore::walk::{Found, Walk};
 use crate::sys::dir::DirHandle;
+use crate::sys::table::Table;
 
 /// The JSON schema's name.
 pub const SCHEMA: &str = "lifeboat.restore-plan/1";
@@ -36,7 +37,7 @@ pub struct RestorePlan {
     pub(in crate::restore) deletions: Vec<Deletion>,
     pub(in crate::restore) respellings: Vec<Respelling>,
     /// The files for the receipt, by item number.
-    pub(in crate::restore) for_receipt: Vec<(u32, Mark)>,
+    pub(in crate::restore) for_receipt: Table<(u32, Mark)>,
     /// Item numbers of (log, database) for each database being updated.
     pub(in crate::restore) logs: Vec<(u32, u32)>,
     /// The snapshot directory that becomes the target, if the restore creates the target. An existing target
@@ -126,6 +127,7 @@ pub fn plan(
         let (guarded, watch) = ((&marks, withheld), (monitor, interrupt));
         Walk::new(source, origin, options, guarded, past.as_ref(), root.clone(), watch)?.run()
     })?;
+    source.release_trees();
     found.idle_excludes.retain(|pattern| guards.typed_excludes.contains(pattern));
     let Found { items, packs, blocks, deletions, incomplete, warnings, root, .. } = found;
     let is_wanted = |at: usize| items.get(items.placements()[at].item).changes_contents();

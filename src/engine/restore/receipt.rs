@@ -11,7 +11,7 @@
 
 use std::collections::HashMap;
 use std::fs;
-use std::io::Write as _;
+use std::io::{self, Write};
 use std::path::{Path, PathBuf};
 
 use crate::base::time::Timestamp;
@@ -26,6 +26,8 @@ use crate::sys::{file, process};
 const MAX_BYTES: u64 = 2 << 30;
 /// Receipts that are kept for one repository; most targets are never restored to again.
 const KEPT_MAX: usize = 32;
+/// Marks in one write.
+const WRITTEN_AT_ONCE: usize = 4096;
 
 pub type Mark = [u8; 16];
 
@@ -92,26 +94,33 @@ impl Receipt {
         mut look: impl FnMut(u32) -> Option<Stat>,
     ) {
         let Some(boot) = process::boot_id() else { return };
-        let mut bytes = [&ended.0.seconds.to_le_bytes()[..], &ended.0.nanos.to_le_bytes()].concat();
         let mut known = HashMap::new();
-        for (parent, mark) in files {
+        let marks = files.filter_map(|(parent, mark)| {
             let directory = known.entry(parent).or_insert_with(|| {
                 let stat = look(parent).filter(|stat| ended.follows_change_of(stat))?;
                 Some(mark_of_directory(&boot, &stat))
             });
-            if let Some(directory) = directory {
-                bytes.extend_from_slice(&combined(mark, *directory));
-            }
-        }
-        let hash = blake3::hash(&bytes);
-        bytes.extend_from_slice(hash.as_bytes());
+            Some(combined(mark, (*directory)?))
+        });
         let path = path_of(options, repository_id);
         if let Some(directory) = path.parent().filter(|parent| file::create_private_dir(parent).is_ok()) {
-            let _ = file::atomic_replace(&path, |file| file.write_all(&bytes));
+            let _ = file::atomic_replace(&path, |file| encode(ended, marks, file));
             remove_oldest(directory);
         }
         ended.let_pass();
     }
+}
+
+fn encode(ended: Moment, mut marks: impl Iterator<Item = Mark>, out: &mut impl Write) -> io::Result<()> {
+    let mut bytes = [&ended.0.seconds.to_le_bytes()[..], &ended.0.nanos.to_le_bytes()].concat();
+    let mut hasher = blake3::Hasher::new();
+    while !bytes.is_empty() {
+        hasher.update(&bytes);
+        out.write_all(&bytes)?;
+        bytes.clear();
+        marks.by_ref().take(WRITTEN_AT_ONCE).for_each(|mark| bytes.extend_from_slice(&mark));
+    }
+    out.write_all(hasher.finalize().as_bytes())
 }
 
 fn remove_oldest(directory: &Path) {

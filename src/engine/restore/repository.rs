@@ -13,8 +13,8 @@ use crate::index::rows::{Location, PackRow};
 use crate::pack::reader::chunk_id;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::Snapshot;
-use crate::repo::tree::{ChunkList, Entry, LeftOut, decode_directory};
-use crate::restore::source::{Origin, PackRef, Source, SourceError};
+use crate::repo::tree::{ChunkList, Decoder, Entry, LeftOut};
+use crate::restore::source::{Origin, PackRef, Source, SourceError, TakeEntry};
 use crate::store::archive::{WarmUp, Warmth};
 use crate::store::error::StoreError;
 
@@ -53,8 +53,17 @@ impl Source for RepositorySource<'_> {
         Ok(self.repository.read_tree(list)?)
     }
 
-    fn directory(&self, list: &ChunkList) -> Result<(Vec<Entry>, LeftOut), SourceError> {
-        Ok(decode_directory(&self.repository.read_tree_bytes(list)?).map_err(ReadError::Tree)?)
+    fn each_entry(&self, list: &ChunkList, take: &mut TakeEntry<'_>) -> Result<LeftOut, SourceError> {
+        let mut decoder = Decoder::default();
+        for id in self.repository.resolve(list)? {
+            let chunk = self.repository.read_chunk(ChunkKind::Meta, &id)?;
+            decoder.push(&chunk).map_err(ReadError::Tree)?.into_iter().try_for_each(&mut *take)?;
+        }
+        Ok(decoder.finish().map_err(ReadError::Tree)?)
+    }
+
+    fn release_trees(&self) {
+        self.repository.release_trees();
     }
 
     fn resolve(&self, list: &ChunkList) -> Result<Vec<ChunkId>, SourceError> {

@@ -9,6 +9,7 @@ use std::io::Read as _;
 use crate::filter::{DirFilter, IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
 use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::error::RestoreError;
+use crate::restore::listing::Listing;
 use crate::restore::source::SourceError;
 use crate::restore::walk::Walk;
 use crate::sys::dir::DirHandle;
@@ -19,7 +20,7 @@ impl Walk<'_> {
     /// Reads the rules stored in the snapshot, if anything may be deleted.
     pub(super) fn load_rules(&mut self) -> Result<(), RestoreError> {
         if self.options.delete {
-            let rules = self.source.directory(&self.origin.root)?.1.rules.unwrap_or_default();
+            let rules = self.source.each_entry(&self.origin.root, &mut |_| Ok(()))?.rules.unwrap_or_default();
             let wrong = |error| SourceError::damage(format!("the snapshot's rules cannot be used: {error}"));
             self.rules = Some(rules.compile().map_err(wrong)?);
         }
@@ -27,7 +28,7 @@ impl Walk<'_> {
     }
 
     /// The rules inside the snapshot directory that becomes the target. `entries` are its contents.
-    pub(super) fn rules_at_start(&mut self, entries: &[Entry], there: Option<&Stat>) -> Option<DirFilter> {
+    pub(super) fn rules_at_start(&mut self, entries: &Listing, there: Option<&Stat>) -> Option<DirFilter> {
         let (above, there) = (self.above.clone(), there?);
         self.rules.as_ref()?;
         let mut rules = None;
@@ -45,14 +46,13 @@ impl Walk<'_> {
     pub(super) fn rules_inside(
         &mut self,
         above: Option<&DirFilter>,
-        entries: &[Entry],
+        entries: &Listing,
         there: &Stat,
         dir: Option<&DirHandle>,
     ) -> Option<DirFilter> {
         self.rules.as_ref()?;
-        let at = entries.binary_search_by(|entry| entry.name.as_slice().cmp(IGNORE_FILE)).ok();
         let path = Some(self.full_path()).filter(|path| !path.is_empty()).unwrap_or_else(|| b"/".to_vec());
-        let rules = self.rules_of(above, &path, at.map(|at| &entries[at]), there)?;
+        let rules = self.rules_of(above, &path, entries.ignore_file(), there)?;
         let mut present = Vec::new();
         let opened = dir.and_then(|dir| dir.open_regular_child(IGNORE_FILE).ok());
         let read = opened.map(|(file, _)| file.take(IGNORE_FILE_MAX_BYTES + 1).read_to_end(&mut present));

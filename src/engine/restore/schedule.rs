@@ -1,6 +1,7 @@
 //! Orders fetches by pack and block, and coalesces them into a few ranged reads. Does no I/O.
 
 use crate::restore::items::Placement;
+use crate::sys::table::Table;
 
 /// A plan's reference to a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
@@ -36,10 +37,10 @@ pub struct Span {
 }
 
 /// Everything that must be fetched, in order.
-#[derive(Clone, Debug, Default)]
+#[derive(Debug, Default)]
 pub struct Schedule {
     /// Indices of placements, ordered by block, then file, then offset in the file.
-    pub order: Vec<u32>,
+    pub order: Table<u32>,
     /// The blocks, by pack and offset.
     pub jobs: Vec<Job>,
     pub spans: Vec<Span>,
@@ -54,19 +55,22 @@ impl Schedule {
         gap_bytes: u64,
         span_max_bytes: u64,
     ) -> Self {
-        let mut order: Vec<u32> =
-            (0..placements.len()).filter(|at| wanted(*at)).map(|at| at as u32).collect();
-        order.sort_unstable_by_key(|at| {
-            let placement = &placements[*at as usize];
-            (blocks[placement.block as usize], placement.item, placement.content_at)
-        });
-        let mut jobs: Vec<Job> = Vec::new();
-        for (position, at) in order.iter().enumerate() {
-            let block = placements[*at as usize].block;
-            match jobs.last_mut() {
-                Some(job) if job.block == block => job.order.end = position + 1,
-                _ => jobs.push(Job { block, order: position..position + 1 }),
-            }
+        // A counting sort. The placements are in order of file and offset already, and may be on the disk.
+        let each = || placements.iter().enumerate().filter(|(at, _)| wanted(*at));
+        let mut next = vec![0; blocks.len()];
+        each().for_each(|(_, placement)| next[placement.block as usize] += 1);
+        let mut needed: Vec<u32> =
+            (0..blocks.len() as u32).filter(|block| next[*block as usize] > 0).collect();
+        needed.sort_unstable_by_key(|block| blocks[*block as usize]);
+        let (mut jobs, mut order) = (Vec::with_capacity(needed.len()), Table::default());
+        for block in needed {
+            let count = std::mem::replace(&mut next[block as usize], order.len());
+            jobs.push(Job { block, order: order.len()..order.len() + count });
+            order.extend(std::iter::repeat_n(0, count));
+        }
+        for (at, placement) in each() {
+            order[next[placement.block as usize]] = at as u32;
+            next[placement.block as usize] += 1;
         }
         let spans = coalesce(blocks, &jobs, gap_bytes, span_max_bytes);
         Self { order, jobs, spans }

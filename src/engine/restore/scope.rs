@@ -10,11 +10,10 @@ use crate::repo::lookup::{Found as Place, LookupError, Shortcut, look_up};
 use crate::repo::tree::{Entry, EntryKind, LeftOut};
 use crate::restore::error::RestoreError;
 use crate::restore::items::ROOT;
-use crate::restore::source::SourceError;
+use crate::restore::listing::Listing;
 use crate::restore::spellings;
 use crate::restore::walk::{Existing, Frame, Scope, Walk};
 use crate::sys::error::show_path;
-use crate::sys::path::check_name;
 
 impl Walk<'_> {
     /// Creates the first frame.
@@ -34,13 +33,14 @@ impl Walk<'_> {
             Some(entry) if entry.kind != EntryKind::Dir => {
                 self.note_link(&place);
                 let logs = self.logs_of(&place.path());
-                (None, ([entry.clone()].into_iter().chain(logs).collect(), LeftOut::default()))
+                let mut entries = Listing::default();
+                [entry.clone()].into_iter().chain(logs).try_for_each(|entry| entries.push(entry))?;
+                (None, (entries, LeftOut::default()))
             }
             entry => {
                 let tree =
                     entry.as_ref().map_or_else(|| self.origin.root.clone(), |entry| entry.chunks.clone());
-                let directory = self.source.directory(&tree)?;
-                check_names(&directory.0).map_err(SourceError::damage)?;
+                let directory = Listing::read(self.source, &tree)?;
                 (Some(tree), directory)
             }
         };
@@ -60,7 +60,7 @@ impl Walk<'_> {
         let frame = Frame {
             item: ROOT,
             tree: tree.clone().unwrap_or_default(),
-            entries: Vec::new().into_iter(),
+            entries: Listing::default(),
             repeated: self.root.as_ref().map(|root| spellings::repeated(root, &entries)).unwrap_or_default(),
             existing: self.root.clone().map(Existing::Open),
             base: self.root.clone(),
@@ -78,7 +78,7 @@ impl Walk<'_> {
         if tree.is_some() && fault.is_none() {
             self.plan_deletions(&frame, &entries, &left_out)?;
         }
-        Ok(Frame { entries: entries.into_iter(), ..frame })
+        Ok(Frame { entries, ..frame })
     }
 
     pub(super) fn find(&self, path: &[u8]) -> Result<Place, RestoreError> {
@@ -149,15 +149,4 @@ impl Walk<'_> {
 /// True if `path` is strictly below `directory`, where an empty string also means `/`.
 pub(super) fn is_below(path: &[u8], directory: &[u8]) -> bool {
     path.strip_prefix(directory).is_some_and(|rest| rest.len() > 1 && rest.starts_with(b"/"))
-}
-
-/// Rejects invalid, repeated or unsorted names.
-pub(super) fn check_names(entries: &[Entry]) -> Result<(), &'static str> {
-    if entries.iter().any(|entry| check_name(&entry.name).is_err()) {
-        return Err("the directory has an entry with an unsafe name: the snapshot was forged");
-    }
-    if entries.windows(2).any(|pair| pair[0].name >= pair[1].name) {
-        return Err("the directory has a name twice or out of order: the snapshot was forged");
-    }
-    Ok(())
 }

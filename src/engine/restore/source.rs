@@ -37,6 +37,8 @@ pub struct PackRef {
     pub sealed_len: u64,
 }
 
+pub type TakeEntry<'a> = dyn FnMut(Entry) -> Result<(), SourceError> + 'a;
+
 pub trait Source: Sync {
     fn repository_id(&self) -> String;
     /// The repository's state directory on this machine, where backups record what they have saved.
@@ -45,10 +47,10 @@ pub trait Source: Sync {
     }
     /// The entries of the tree in `list`, sorted by name and checked.
     fn tree(&self, list: &ChunkList) -> Result<Vec<Entry>, SourceError>;
-    /// The entries of a directory, and the names that the backup left out.
-    fn directory(&self, list: &ChunkList) -> Result<(Vec<Entry>, LeftOut), SourceError> {
-        Ok((self.tree(list)?, LeftOut::default()))
-    }
+    /// Passes the entries of a directory to `take`, and returns the names that the backup left out.
+    fn each_entry(&self, list: &ChunkList, take: &mut TakeEntry<'_>) -> Result<LeftOut, SourceError>;
+    /// Frees what was kept for reading trees.
+    fn release_trees(&self) {}
     /// The chunk ids of `list`, with any indirection resolved.
     fn resolve(&self, list: &ChunkList) -> Result<Vec<ChunkId>, SourceError>;
     fn locate(&self, id: &ChunkId) -> Result<Location, SourceError>;

@@ -7,32 +7,25 @@
 use std::collections::HashSet;
 
 use crate::base::error_kind::chain;
-use crate::repo::tree::{Entry, LeftOut};
+use crate::repo::tree::LeftOut;
 use crate::restore::items::Respelling;
+use crate::restore::listing::Listing;
 use crate::restore::options::Overwrite;
 use crate::restore::run::Run;
 use crate::restore::walk::Walk;
 use crate::sys::dir::{DirHandle, Name};
 use crate::sys::habits::names::{Alias, aliases, have_twins};
 
-fn names(entries: &[Entry]) -> impl Iterator<Item = &[u8]> {
-    entries.iter().map(|entry| entry.name.as_slice())
-}
-
-fn has(entries: &[Entry], name: &[u8]) -> bool {
-    entries.binary_search_by(|entry| entry.name.as_slice().cmp(name)).is_ok()
-}
-
 /// The names in `entries` that lead to the same entry of `dir` as another of them.
-pub fn repeated(dir: &DirHandle, entries: &[Entry]) -> HashSet<Vec<u8>> {
-    if entries.len() < 2 || dir.habits().keeps_names_apart() && !have_twins(names(entries)) {
+pub fn repeated(dir: &DirHandle, entries: &Listing) -> HashSet<Vec<u8>> {
+    if entries.names().len() < 2 || dir.habits().keeps_names_apart() && !have_twins(entries.names()) {
         return HashSet::new();
     }
     let mut taken = HashSet::new();
     let is_repeated = |alias: &Alias| {
-        alias.listed.as_ref().is_some_and(|listed| has(entries, listed) || !taken.insert(listed.clone()))
+        alias.listed.as_ref().is_some_and(|listed| entries.has(listed) || !taken.insert(listed.clone()))
     };
-    let found = aliases(dir, &dir.read_names().unwrap_or_default(), names(entries));
+    let found = aliases(dir, &dir.read_names().unwrap_or_default(), entries.names());
     found.into_iter().filter(is_repeated).map(|alias| alias.asked).collect()
 }
 
@@ -44,17 +37,17 @@ impl Walk<'_> {
         &mut self,
         parent: u32,
         (dir, listed): (&DirHandle, &[Name]),
-        (entries, left_out): (&[Entry], &LeftOut),
+        (entries, left_out): (&Listing, &LeftOut),
     ) -> Option<HashSet<Vec<u8>>> {
         let spared = left_out.names.iter().chain(&left_out.unread).map(Vec::as_slice);
         let mut known = HashSet::new();
-        for alias in aliases(dir, listed, names(entries).chain(spared)) {
+        for alias in aliases(dir, listed, entries.names().chain(spared)) {
             let (listed, wanted) = (alias.listed?, alias.asked);
             let path = [&self.path, &b"/"[..], &wanted].concat();
-            let is_restored = has(entries, &wanted)
+            let is_restored = entries.has(&wanted)
                 && self.options.overwrite != Overwrite::Never
                 && !self.patterns.excludes(&path, true);
-            if known.insert(listed.clone()) && is_restored && !has(entries, &listed) {
+            if known.insert(listed.clone()) && is_restored && !entries.has(&listed) {
                 self.found.respellings.push(Respelling { parent, listed, wanted });
             }
         }

@@ -9,9 +9,10 @@
 use crate::base::error_kind::chain;
 use crate::filter::{DirFilter, IGNORE_FILE};
 use crate::repo::sqlite::main_of;
-use crate::repo::tree::{Entry, LeftOut};
+use crate::repo::tree::LeftOut;
 use crate::restore::error::RestoreError;
 use crate::restore::items::Deletion;
+use crate::restore::listing::Listing;
 use crate::restore::scope::is_below;
 use crate::restore::summary::at_target;
 use crate::restore::walk::{Frame, Walk};
@@ -37,7 +38,7 @@ impl Walk<'_> {
     pub(super) fn plan_deletions(
         &mut self,
         frame: &Frame,
-        entries: &[Entry],
+        entries: &Listing,
         left_out: &LeftOut,
     ) -> Result<(), RestoreError> {
         let Frame { item, scope, .. } = *frame;
@@ -57,14 +58,12 @@ impl Walk<'_> {
                 return Ok(());
             }
         };
-        let is_known =
-            |name: &[u8]| entries.binary_search_by(|entry| entry.name.as_slice().cmp(name)).is_ok();
         for found in &names {
             // A pattern counts as used even if something else also protects the files that it matches.
             let path = [&self.path, &b"/"[..], &found.name].concat();
             self.patterns.excludes(&path, found.kind.is_none_or(|kind| kind == FileKind::Dir));
         }
-        let is_stray = |found: &Name| !is_known(&found.name) && !left_out.covers(&found.name);
+        let is_stray = |found: &Name| !entries.has(&found.name) && !left_out.covers(&found.name);
         if !names.iter().any(is_stray) {
             return Ok(());
         }

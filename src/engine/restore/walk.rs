@@ -15,6 +15,7 @@ use crate::repo::tree::{ChunkList, Entry, EntryKind};
 use crate::restore::error::RestoreError;
 use crate::restore::items::{Action, Deletion, Items, ROOT, Respelling, is_device};
 use crate::restore::journal::Past;
+use crate::restore::listing::Listing;
 use crate::restore::marks::Marks;
 use crate::restore::options::{RestoreOptions, Sample};
 use crate::restore::owners::Resolver;
@@ -30,6 +31,7 @@ use crate::sys::error::{SysError, SysResult, show_path};
 use crate::sys::path::Place;
 use crate::sys::process;
 use crate::sys::stat::Stat;
+use crate::sys::table::Table;
 
 /// Maximum directories kept open during the walk; deeper ones are opened on demand.
 const OPEN_DEPTH_MAX: u64 = 128;
@@ -49,7 +51,7 @@ pub struct Found {
     pub deletions: Vec<Deletion>,
     pub respellings: Vec<Respelling>,
     /// The files for the receipt, by item number.
-    pub for_receipt: Vec<(u32, Mark)>,
+    pub for_receipt: Table<(u32, Mark)>,
     /// Item numbers of (log, database) for each database being updated.
     pub logs: Vec<(u32, u32)>,
     /// Warnings to read before agreeing to the plan.
@@ -113,7 +115,7 @@ pub struct Scope {
 pub(super) struct Frame {
     pub item: u32,
     pub tree: ChunkList,
-    pub entries: std::vec::IntoIter<Entry>,
+    pub entries: Listing,
     pub existing: Option<Existing>,
     /// The handle from which `existing` is reached without following a link.
     pub base: Option<DirHandle>,
@@ -213,7 +215,7 @@ impl<'a> Walk<'a> {
         self.load_rules()?;
         let mut frames = vec![self.start()?];
         while let Some(frame) = frames.last_mut() {
-            match frame.entries.next() {
+            match frame.entries.take()? {
                 Some(entry) => {
                     self.path.truncate(frame.path_len);
                     self.path.push(b'/');

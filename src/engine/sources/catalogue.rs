@@ -22,6 +22,7 @@ use crate::base::time::Timestamp;
 use crate::repo::tree::ChunkList;
 use crate::sys::file::{Mapped, create_private_dir};
 use crate::sys::stat::{FileKind, Stat};
+use crate::sys::table::Table;
 
 /// First bytes of the file; the last byte is the version.
 const MARK: &[u8; 8] = b"LBCAT\0\0\x03";
@@ -30,7 +31,7 @@ const RECORD_HEADER_BYTES: usize = 28;
 /// Bytes of an index row: path hash 16, offset 8.
 const INDEX_ROW_BYTES: usize = 24;
 /// Maximum bytes of records kept in memory after being read; most are needed only once.
-const RESIDENT_MAX_BYTES: usize = 4 << 20;
+const RESIDENT_MAX_BYTES: usize = 1 << 20;
 /// Footer size: record count (8 bytes), description length (8 bytes), checksum (32 bytes).
 const FOOTER_BYTES: usize = 48;
 /// Bytes of an entry before its name: the key ([`StatKey::encode`]), name length 2, line length 4, and a flag
@@ -273,14 +274,21 @@ impl Catalogue {
         let header = self.map.get(at..at.checked_add(RECORD_HEADER_BYTES)?)?;
         let len = u32::from_le_bytes(header[..4].try_into().ok()?) as usize;
         let record = self.map.get(at..at.checked_add(RECORD_HEADER_BYTES + len)?)?;
-        if header[4..20] != hash || header[20..28] != checksum(&record[RECORD_HEADER_BYTES..]) {
+        let parts = record[RECORD_HEADER_BYTES..].chunks(RESIDENT_MAX_BYTES).inspect(|part| {
+            if self.resident.fetch_add(part.len(), Ordering::Relaxed) >= RESIDENT_MAX_BYTES {
+                self.release();
+            }
+        });
+        if header[4..20] != hash || header[20..28] != checksum(parts) {
             return None;
         }
-        if self.resident.fetch_add(record.len(), Ordering::Relaxed) >= RESIDENT_MAX_BYTES {
-            self.resident.store(0, Ordering::Relaxed);
-            self.map.release();
-        }
         DirRecord::decode(record)
+    }
+
+    /// Gives back the memory of the records read so far; they stay valid.
+    pub fn release(&self) {
+        self.resident.store(0, Ordering::Relaxed);
+        self.map.release();
     }
 }
 
@@ -299,56 +307,92 @@ impl<'a> DirRecord<'a> {
     }
 
     /// The entries, sorted by name.
-    pub fn entries(&self) -> impl Iterator<Item = EntryRecord<'a>> + use<'a> {
-        let mut rest = self.entries;
-        std::iter::from_fn(move || {
-            let header = rest.get(..ENTRY_HEADER_BYTES)?;
-            let key = StatKey::decode(header)?;
-            let at = StatKey::BYTES;
-            let name_len = usize::from(u16::from_le_bytes([header[at], header[at + 1]]));
-            let line_len = u32::from_le_bytes(header[at + 2..at + 6].try_into().ok()?) as usize;
-            let name = rest.get(ENTRY_HEADER_BYTES..ENTRY_HEADER_BYTES + name_len)?;
-            let end = (ENTRY_HEADER_BYTES + name_len).checked_add(line_len)?;
-            let stored = rest.get(ENTRY_HEADER_BYTES + name_len..end)?;
-            let line = if header[at + 6] == 0 { &[] } else { stored };
-            rest = &rest[end..];
-            Some(EntryRecord { name, key, line, stored })
-        })
+    pub fn entries(&self) -> EntryRecords<'a> {
+        EntryRecords(self.entries)
+    }
+}
+
+/// The remaining entries of a directory's record.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct EntryRecords<'a>(&'a [u8]);
+
+impl<'a> EntryRecords<'a> {
+    /// The entry `name`; call it with names in ascending order.
+    pub fn seek(&mut self, name: &[u8]) -> Option<EntryRecord<'a>> {
+        loop {
+            let mut rest = *self;
+            let entry = rest.next().filter(|entry| entry.name <= name)?;
+            *self = rest;
+            if entry.name == name {
+                return Some(entry);
+            }
+        }
+    }
+}
+
+impl<'a> Iterator for EntryRecords<'a> {
+    type Item = EntryRecord<'a>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let header = self.0.get(..ENTRY_HEADER_BYTES)?;
+        let key = StatKey::decode(header)?;
+        let at = StatKey::BYTES;
+        let name_len = usize::from(u16::from_le_bytes([header[at], header[at + 1]]));
+        let line_len = u32::from_le_bytes(header[at + 2..at + 6].try_into().ok()?) as usize;
+        let name = self.0.get(ENTRY_HEADER_BYTES..ENTRY_HEADER_BYTES + name_len)?;
+        let end = (ENTRY_HEADER_BYTES + name_len).checked_add(line_len)?;
+        let stored = self.0.get(ENTRY_HEADER_BYTES + name_len..end)?;
+        let line = if header[at + 6] == 0 { &[] } else { stored };
+        self.0 = &self.0[end..];
+        Some(EntryRecord { name, key, line, stored })
     }
 }
 
 /// Builds the record of one directory, entry by entry.
 #[derive(Debug, Default)]
 pub struct RecordBuilder {
-    entries: Vec<u8>,
+    entries: Table<u8>,
     count: u32,
+    header: Vec<u8>,
+}
+
+/// The payload of a directory's record: `head`, then `entries`.
+#[derive(Debug)]
+pub struct Record {
+    head: Vec<u8>,
+    entries: Table<u8>,
 }
 
 impl RecordBuilder {
     /// Adds the next entry in name order. The next backup reads it again unless it is `trusted`.
     pub fn push(&mut self, name: &[u8], key: &StatKey, line: &[u8], trusted: bool) {
-        key.encode(&mut self.entries);
+        self.header.clear();
+        key.encode(&mut self.header);
         // Names are at most NAME_MAX_BYTES and lines at most TREE_LINE_MAX_BYTES long.
-        self.entries.extend_from_slice(&(name.len() as u16).to_le_bytes());
-        self.entries.extend_from_slice(&(line.len() as u32).to_le_bytes());
-        self.entries.push(u8::from(trusted));
-        self.entries.extend_from_slice(name);
-        self.entries.extend_from_slice(line);
+        self.header.extend_from_slice(&(name.len() as u16).to_le_bytes());
+        self.header.extend_from_slice(&(line.len() as u32).to_le_bytes());
+        self.header.push(u8::from(trusted));
+        for part in [&self.header, name, line] {
+            self.entries.extend_from_slice(part);
+        }
         self.count += 1;
     }
 
+    /// The lines of the entries so far.
+    pub fn lines(&self) -> impl Iterator<Item = &[u8]> {
+        EntryRecords(&self.entries).map(|entry| entry.stored)
+    }
+
     /// Completes the record of a directory whose tree is in `chunks` and begins with the line `left_out`.
-    pub fn finish(self, chunks: &ChunkList, left_out: &[u8]) -> Vec<u8> {
-        let bytes = 13 + chunks.ids.len() * 32 + left_out.len() + self.entries.len();
-        let mut payload = Vec::with_capacity(bytes);
-        payload.extend_from_slice(&(chunks.ids.len() as u32).to_le_bytes());
-        payload.push(u8::from(chunks.indirect));
-        payload.extend_from_slice(&self.count.to_le_bytes());
-        chunks.ids.iter().for_each(|id| payload.extend_from_slice(&id.0));
-        payload.extend_from_slice(&(left_out.len() as u32).to_le_bytes());
-        payload.extend_from_slice(left_out);
-        payload.extend_from_slice(&self.entries);
-        payload
+    pub fn finish(self, chunks: &ChunkList, left_out: &[u8]) -> Record {
+        let mut head = Vec::with_capacity(13 + chunks.ids.len() * 32 + left_out.len());
+        head.extend_from_slice(&(chunks.ids.len() as u32).to_le_bytes());
+        head.push(u8::from(chunks.indirect));
+        head.extend_from_slice(&self.count.to_le_bytes());
+        chunks.ids.iter().for_each(|id| head.extend_from_slice(&id.0));
+        head.extend_from_slice(&(left_out.len() as u32).to_le_bytes());
+        head.extend_from_slice(left_out);
+        Record { head, entries: self.entries }
     }
 }
 
@@ -378,7 +422,7 @@ impl CatalogueWriter {
                 .truncate(true)
                 .mode(0o600)
                 .open(&beside)?;
-            let mut out = BufWriter::with_capacity(1 << 20, file);
+            let mut out = BufWriter::with_capacity(256 << 10, file);
             out.write_all(MARK)?;
             Ok(out)
         };
@@ -387,14 +431,15 @@ impl CatalogueWriter {
     }
 
     /// Adds a directory, or replaces its earlier record.
-    pub fn push(&mut self, path: &[u8], payload: &[u8]) {
+    pub fn push(&mut self, path: &[u8], Record { head, entries }: &Record) {
         // A record of more than 4 GiB is left out; the next backup assembles that directory again.
-        let Ok(len) = u32::try_from(payload.len()) else { return };
+        let Ok(len) = u32::try_from(head.len() + entries.len()) else { return };
         let hash = path_hash(path);
         let mut header = len.to_le_bytes().to_vec();
         header.extend_from_slice(&hash);
-        header.extend_from_slice(&checksum(payload));
-        self.write(hash, &header, payload);
+        header.extend_from_slice(&checksum([head, &entries[..]].into_iter()));
+        header.extend_from_slice(head);
+        self.write(hash, &header, entries);
     }
 
     /// Copies the record of an unchanged directory from the previous catalogue.
@@ -414,7 +459,7 @@ impl CatalogueWriter {
             return;
         }
         self.index.insert(hash, self.at);
-        self.at += (RECORD_HEADER_BYTES + payload.len()) as u64;
+        self.at += (header.len() + payload.len()) as u64;
     }
 
     /// The record that was added for the directory `path`; see [`DirRecord::decode`].
@@ -462,9 +507,14 @@ impl Drop for CatalogueWriter {
     }
 }
 
-fn checksum(payload: &[u8]) -> [u8; 8] {
+/// The checksum of a payload that comes in `parts`.
+fn checksum<'a>(parts: impl Iterator<Item = &'a [u8]>) -> [u8; 8] {
+    let mut hasher = blake3::Hasher::new();
+    for part in parts {
+        hasher.update(part);
+    }
     let mut sum = [0; 8];
-    sum.copy_from_slice(&blake3::hash(payload).as_bytes()[..8]);
+    sum.copy_from_slice(&hasher.finalize().as_bytes()[..8]);
     sum
 }
 

@@ -13,7 +13,7 @@ use crate::filter::{DirFilter, Reason};
 use crate::repo::attachment::DIRECTORY;
 use crate::sources::folder::{Folder, reopen};
 use crate::sources::root::RootNode;
-use crate::sources::scanned::{DirKind, Found, Named, Next, Request, Scanned, Ticket};
+use crate::sources::scanned::{DirKind, Found, Named, Next, Request, SLACK_MAX, Scanned, Ticket};
 use crate::sources::walk::Walk;
 use crate::sys::clock::SystemClock;
 use crate::sys::dir::{DirHandle, Listed, Listing, StatFailure, scan};
@@ -116,7 +116,7 @@ impl Walk<'_> {
         scanned.warnings = entered.warnings;
         let inside = Arc::new(entered.filter);
         let mut found = Vec::with_capacity(listing.entries.len());
-        for listed in listing.entries {
+        for listed in consumed(listing.entries) {
             let below = join(path, &listed.name);
             let named = named.remove(&listed.name).unwrap_or_default();
             if named.is_source || named.is_link || self.is_redirected(&below) {
@@ -155,7 +155,7 @@ impl Walk<'_> {
             let error = SysError::new("find", &below[..], io::Error::from(io::ErrorKind::NotFound));
             scanned.lose(&below, node, &error);
         }
-        found.sort_by(|one, other| one.listed.name.cmp(&other.listed.name));
+        found.sort_unstable_by(|one, other| one.listed.name.cmp(&other.listed.name));
         scanned.entries = found.into();
         scanned.contents = entered.contents;
         Ok(scanned)
@@ -242,6 +242,17 @@ impl Walk<'_> {
         }
         Ok(scanned)
     }
+}
+
+/// The entries in order. A long listing gives its memory back on the way.
+fn consumed(mut entries: Vec<Listed>) -> impl Iterator<Item = Listed> {
+    entries.reverse();
+    std::iter::from_fn(move || {
+        if entries.capacity() - entries.len() > SLACK_MAX {
+            entries.shrink_to_fit();
+        }
+        entries.pop()
+    })
 }
 
 /// The fault message for an unreadable extended attribute.

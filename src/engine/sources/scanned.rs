@@ -12,6 +12,9 @@ use crate::sys::dir::Listed;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::stat::Stat;
 
+/// Entries of a listing that may be used up before its memory is given back.
+pub(super) const SLACK_MAX: usize = 8192;
+
 /// The entries of a directory that are sources or lead to sources.
 pub(super) type Named = BTreeMap<Vec<u8>, RootNode>;
 
@@ -71,6 +74,14 @@ pub enum Next {
 }
 
 impl Scanned {
+    /// Takes the next entry. A long listing gives its memory back on the way.
+    pub fn next_entry(&mut self) -> Option<Found> {
+        if self.entries.capacity() - self.entries.len() > SLACK_MAX.max(self.entries.len() / 4) {
+            self.entries.shrink_to_fit();
+        }
+        self.entries.pop_front()
+    }
+
     /// Everything in the directory that will not be in the snapshot.
     pub fn left_out(&self) -> LeftOut {
         let unread = self.faults.iter().map(|(name, _)| name.clone()).collect();

@@ -22,7 +22,7 @@ use crate::sys::stat::FileKind;
 /// Maximum directories listed ahead; each holds an open handle.
 const DIRS_AHEAD_MAX: usize = 256;
 /// Maximum entries listed ahead; each takes a few hundred bytes.
-const ENTRIES_AHEAD_MAX: usize = 1 << 18;
+const ENTRIES_AHEAD_MAX: usize = 1 << 14;
 
 /// The walk's state, shared by its threads.
 pub struct Walk<'a> {

@@ -6,7 +6,6 @@
 //! After an interrupt, operations get a short grace period and are then abandoned: a server that accepts
 //! connections but never answers must not stop a command from exiting.
 
-use std::io;
 use std::ops::Range;
 use std::pin::pin;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,6 +14,7 @@ use std::sync::{Arc, Mutex, PoisonError, Weak};
 use std::task::{Context, Poll, Waker};
 use std::thread;
 use std::time::{Duration, Instant};
+use std::{io, panic};
 
 use bytes::Bytes;
 use tokio::runtime::{Builder, Runtime};
@@ -23,6 +23,7 @@ use crate::base::monitor::Interrupt;
 use crate::base::time::Timestamp;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::prefetch::{Answer, Prefetch, Read};
 use crate::store::recall::Recall;
 use crate::store::replicas::Set;
 use crate::store::ssh::ServerFacts;
@@ -48,6 +49,7 @@ pub struct Client {
     /// See [`Client::look_first`].
     looks_first: Arc<AtomicBool>,
     pub(super) recall: Option<Recall>,
+    pub(super) prefetch: Prefetch,
 }
 
 /// Decides when to stop waiting for an unresponsive store, which happens only after an interrupt.
@@ -80,8 +82,8 @@ impl Client {
             Some(_) => None,
             None => Some(Executor::shared(&*store)?),
         };
-        let (patience, looks_first, recall) = Default::default();
-        Ok(Client { store, executor, patience, looks_first, recall })
+        let (patience, looks_first, recall, prefetch) = Default::default();
+        Ok(Client { store, executor, patience, looks_first, recall, prefetch })
     }
 
     /// Makes the client stop waiting for an unresponsive store shortly after `interrupt` is set.
@@ -107,6 +109,7 @@ impl Client {
         if self.looks_first.load(Ordering::Relaxed) && key.is_contested() && self.stat(key).is_ok() {
             return Err(StoreError::AlreadyExists { location: self.location(), key: key.to_string() });
         }
+        self.prefetch.outdate(key);
         self.finish(self.store.create(key, body))
     }
 
@@ -129,7 +132,31 @@ impl Client {
     }
 
     pub fn put(&self, key: &Key, body: Bytes) -> Result<(), StoreError> {
+        self.prefetch.outdate(key);
         self.finish(self.store.put(key, body))
+    }
+
+    /// Starts `read` now, if the store is a bucket: over SSH, another connection costs more than it saves.
+    pub fn prefetch(&self, read: Read) {
+        if self.store.vault().is_some() {
+            self.start(read);
+        }
+    }
+
+    pub(super) fn start(&self, read: Read) {
+        if let Some(executor) = &self.executor {
+            self.prefetch.start(executor.runtime(), Arc::clone(&self.store), read);
+        }
+    }
+
+    /// The outcome of `read`, if it was started early.
+    fn prefetched(&self, read: impl FnOnce() -> Read) -> Option<Result<Answer, StoreError>> {
+        self.executor.as_ref()?;
+        let mut started = self.prefetch.take(&read())?;
+        Some(self.finish(Box::pin(async {
+            // The task is cancelled only when it is dropped, so an error is a panic.
+            (&mut started.task).await.unwrap_or_else(|error| panic::resume_unwind(error.into_panic()))
+        })))
     }
 
     /// The whole object; prefer [`Client::get_bounded`], because the store may return any size.
@@ -138,7 +165,10 @@ impl Client {
     }
 
     pub fn get_bounded(&self, key: &Key, max_bytes: u64) -> Result<Bytes, StoreError> {
-        self.finish(self.store.get_bounded(key, max_bytes))
+        match self.prefetched(|| Read::Get(key.clone(), max_bytes)).transpose()? {
+            Some(Answer::Body(body)) => Ok(body),
+            _ => self.finish(self.store.get_bounded(key, max_bytes)),
+        }
     }
 
     pub fn get_range(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
@@ -148,11 +178,17 @@ impl Client {
     }
 
     pub fn stat(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
-        self.finish(self.store.stat(key))
+        match self.prefetched(|| Read::Stat(key.clone())).transpose()? {
+            Some(Answer::Meta(meta)) => Ok(meta),
+            _ => self.finish(self.store.stat(key)),
+        }
     }
 
     pub fn list(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
-        self.finish(self.store.list(prefix))
+        match self.prefetched(|| Read::List(prefix.into())).transpose()? {
+            Some(Answer::Listing(listed)) => Ok(listed),
+            _ => self.finish(self.store.list(prefix)),
+        }
     }
 
     /// Like [`Client::list`], but omits objects held by fewer replicas than the write quorum.
@@ -165,6 +201,7 @@ impl Client {
 
     /// Deletes `keys` in any order; `repo::delete` holds the permit.
     pub(crate) fn delete_permitted(&self, _: impl DeletePermit, keys: &[Key]) -> Result<(), StoreError> {
+        keys.iter().for_each(|key| self.prefetch.outdate(key));
         match keys {
             [only] => self.delete(only),
             keys => self.delete_all(keys),
@@ -179,6 +216,7 @@ impl Client {
     /// Tests lose objects on purpose, and need no permit.
     #[cfg(test)]
     pub(crate) fn delete(&self, key: &Key) -> Result<(), StoreError> {
+        self.prefetch.outdate(key);
         self.finish(self.store.delete(key))
     }
 
@@ -274,22 +312,28 @@ impl Client {
 
     /// Starts creating an object. The caller must limit concurrency: each call costs memory or a thread.
     pub fn create_in_background(&self, key: Key, body: Bytes) -> Pending {
+        let (name, bytes, client) = (key.clone(), body.len(), self.clone());
+        let Some(executor) = &self.executor else {
+            return self.on_a_thread(&name, bytes, move || client.create(&key, body));
+        };
+        self.prefetch.outdate(&key);
+        let ((tell, outcome), store) = (mpsc::channel(), Arc::clone(&self.store));
+        // The receiver is gone if the run was interrupted.
+        executor.runtime().spawn(async move { drop(tell.send(store.create(&key, body).await)) });
+        Pending { outcome, done: None, client, key: name.to_string(), bytes }
+    }
+
+    /// Lets another thread `create` the object `key` of `bytes`.
+    pub(super) fn on_a_thread(
+        &self,
+        key: &Key,
+        bytes: usize,
+        create: impl FnOnce() -> Result<(), StoreError> + Send + 'static,
+    ) -> Pending {
         let (tell, outcome) = mpsc::channel();
-        let (name, bytes, client) = (key.to_string(), body.len(), self.clone());
-        match &self.executor {
-            Some(executor) => {
-                let store = Arc::clone(&self.store);
-                // The receiver is gone if the run was interrupted.
-                executor.runtime().spawn(async move { drop(tell.send(store.create(&key, body).await)) });
-            }
-            None => {
-                let client = self.clone();
-                let work = move || drop(tell.send(client.create(&key, body)));
-                // If the thread cannot start, the sender is dropped and the receiver reports the failure.
-                let _ = thread::Builder::new().name("store-create".into()).spawn(work);
-            }
-        }
-        Pending { outcome, done: None, client, key: name, bytes }
+        // If the thread cannot start, the sender is dropped and the receiver reports the failure.
+        let _ = thread::Builder::new().name("store-create".into()).spawn(move || drop(tell.send(create())));
+        Pending { outcome, done: None, client: self.clone(), key: key.to_string(), bytes }
     }
 
     /// Blocks until `operation` completes or is abandoned after an interrupt.
@@ -306,6 +350,7 @@ impl Client {
         };
         self.patiently(&executor, operation)
             .unwrap_or_else(|| Err(StoreError::Interrupted { location: self.location() }))
+            .inspect_err(|_| self.prefetch.clear())
     }
 
     /// Blocks until `work` completes; `None` if it is abandoned after an interrupt.

@@ -6,6 +6,8 @@
 //! group-writable, the group gets access too. Nothing beneath the root is trusted, so links are never
 //! followed.
 
+mod spool;
+
 use std::collections::{HashMap, HashSet};
 use std::fs::{DirBuilder, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
@@ -20,8 +22,10 @@ use bytes::Bytes;
 use ring::rand::{SecureRandom as _, SystemRandom};
 use rustix::io::Errno;
 
-use crate::base::hex;
 use crate::base::time::Clock as _;
+use crate::base::{hex, recycle};
+use crate::store::directory::spool::Nameless;
+use crate::store::draft::Spool;
 use crate::store::error::StoreError;
 use crate::store::key::{Key, RESERVED_SEGMENT, check_prefix, is_litter_folder};
 use crate::store::{BlockingStore, ObjectMeta, reserve};
@@ -42,6 +46,8 @@ const DRAFT: &str = "write-";
 /// Time without progress after which an unfinished write counts as abandoned. A writer that was only
 /// suspended, or whose clock is behind, finds its file gone and writes it again.
 pub(super) const ABANDONED_AFTER: Duration = Duration::from_secs(5 * 60);
+/// Larger reads must be able to fail for lack of memory.
+const POOLED_MAX_BYTES: u64 = 64 << 20;
 /// The folder that mkfs creates at the root of a file system.
 const LOST_AND_FOUND: &str = "lost+found";
 
@@ -273,7 +279,8 @@ impl Inner {
     /// Reads exactly the bytes of `range`; the caller has checked that the file is long enough.
     fn read_exactly(&self, key: &Key, mut file: File, range: Range<u64>) -> Result<Bytes, StoreError> {
         let length = range.end - range.start;
-        let mut body = Vec::new();
+        // The reader decrypts it in place, and returns it to the pool.
+        let mut body = recycle::take(length.min(POOLED_MAX_BYTES) as usize);
         let read = usize::try_from(length)
             .map_err(io::Error::other)
             .and_then(|length| body.try_reserve_exact(length).map_err(|_| Errno::NOMEM.into()))
@@ -327,6 +334,10 @@ impl BlockingStore for DirectoryStore {
 
     fn is_lax_now(&self) -> bool {
         self.0.is_lax.load(Ordering::Relaxed)
+    }
+
+    fn spool_now(&self, key: &Key) -> Option<Box<dyn Spool>> {
+        Some(Box::new(Nameless::begin(self, key)?))
     }
 
     fn create_now(&self, key: &Key, body: &Bytes) -> Result<(), StoreError> {

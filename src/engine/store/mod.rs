@@ -15,11 +15,13 @@ pub mod contract;
 pub mod counters;
 pub mod directory;
 pub mod distance;
+pub mod draft;
 pub mod error;
 pub mod foreign;
 pub mod key;
 pub mod past;
 pub mod place;
+pub mod prefetch;
 pub mod probe;
 pub mod random;
 pub mod recall;
@@ -49,6 +51,7 @@ use bytes::Bytes;
 use crate::base::time::Timestamp;
 use crate::store::archive::Archive;
 use crate::store::directory::DirectoryStore;
+use crate::store::draft::Spool;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::past::PastStore;
@@ -184,6 +187,10 @@ pub trait BlockingStore: Send + Sync + fmt::Debug {
     }
     fn is_lax_now(&self) -> bool {
         false
+    }
+    /// A place for the object `key` while it is written, if the store has one.
+    fn spool_now(&self, _key: &Key) -> Option<Box<dyn Spool>> {
+        None
     }
 }
 

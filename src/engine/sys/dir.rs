@@ -257,21 +257,18 @@ impl AsFd for DirHandle {
 
 /// Reads the directory, and examines every entry.
 pub fn scan(dir: &DirHandle) -> SysResult<Listing> {
-    let names = dir.read_names()?;
-    let mut order: Vec<u32> = (0..u32::try_from(names.len()).unwrap_or(u32::MAX)).collect();
-    order.sort_unstable_by_key(|index| names[*index as usize].ino);
-    let mut stats: Vec<Option<io::Result<Stat>>> = Vec::new();
-    stats.resize_with(names.len(), || None);
-    for index in order {
-        stats[index as usize] = Some(Stat::of_child(dir, &names[index as usize].name));
-    }
+    let mut names =
+        dir.read_unsorted().map_err(|error| SysError::new("read the directory", dir.path(), error))?;
+    names.sort_unstable_by_key(|name| name.ino);
     let mut listing = Listing { entries: Vec::with_capacity(names.len()), errors: Vec::new() };
-    for (Name { name, kind, ino }, stat) in names.into_iter().zip(stats) {
-        match stat.unwrap_or_else(|| Err(io::Error::other("too many entries"))) {
+    for Name { name, kind, ino } in names {
+        match Stat::of_child(dir, &name) {
             Ok(stat) => listing.entries.push(Listed { name, stat }),
             Err(error) => listing.errors.push(StatFailure { name, kind, ino, error }),
         }
     }
+    listing.entries.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+    listing.errors.sort_unstable_by(|a, b| a.name.cmp(&b.name));
     Ok(listing)
 }
 

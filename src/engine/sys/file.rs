@@ -260,6 +260,16 @@ impl Mapped {
     }
 }
 
+/// Appends what one read of at most `max_bytes` brings to `buffer`, and returns its length.
+pub fn read_onto(file: &File, buffer: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
+    buffer.reserve(max_bytes);
+    let room = &mut buffer.spare_capacity_mut()[..max_bytes];
+    let got = rustix::io::retry_on_intr(|| Ok(rustix::io::read(file, &mut *room)?.0.len()))?;
+    // SAFETY: the read has initialised that many bytes after the end.
+    unsafe { buffer.set_len(buffer.len() + got) };
+    Ok(got)
+}
+
 /// An unlinked copy of `file`, on the same file system as its `path`.
 fn unnamed_copy(file: &mut File, path: &Path) -> io::Result<File> {
     let (_, draft) = create_draft(path)?;

@@ -14,6 +14,8 @@ use std::os::fd::{AsFd, IntoRawFd as _};
 
 use rustix::io::Errno;
 
+const TMPFS: u32 = 0x0102_1994;
+
 /// The habits of one file system.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Habits(Family);
@@ -33,9 +35,7 @@ enum Family {
 impl Habits {
     /// The habits of the file system that holds the open file or directory.
     pub fn of(file: impl AsFd) -> Self {
-        // The field's type differs between architectures; the numbers have 32 bits on all.
-        #[allow(clippy::unnecessary_cast)]
-        Self::of_type(rustix::fs::fstatfs(file).map_or(0, |found| found.f_type as u32))
+        Self::of_type(type_of(file))
     }
 
     /// The numbers are those of statfs(2).
@@ -44,7 +44,7 @@ impl Habits {
             // ext2 to ext4, XFS, btrfs, ZFS, F2FS
             0xef53 | 0x5846_5342 | 0x9123_683e | 0x2fc1_2fc1 | 0xf2f5_2010 => Family::Native,
             // bcachefs, tmpfs, ramfs, overlay
-            0xca45_1a4e | 0x0102_1994 | 0x8584_58f6 | 0x794c_7630 => Family::Native,
+            0xca45_1a4e | TMPFS | 0x8584_58f6 | 0x794c_7630 => Family::Native,
             // FAT, exFAT, NTFS by both drivers, HFS+, UDF
             0x4d44 | 0x2011_bab0 | 0x5346_544e | 0x7366_746e | 0x482b | 0x1501_3346 => Family::Stick,
             0x6573_5546 => Family::Program,
@@ -72,6 +72,11 @@ impl Habits {
         self.0 == Family::Native
     }
 
+    /// Whether a file without a name can be written in any order, and linked into place.
+    pub fn has_nameless_files(self) -> bool {
+        self.0 == Family::Native
+    }
+
     /// Whether a write may seem to succeed, and fail only when that very file is synced or closed. Syncing
     /// the whole file system does not report it; [`sync_file`] does.
     pub fn reports_errors_late(self) -> bool {
@@ -90,6 +95,16 @@ impl Habits {
         let is_refusal = |errno| errno == Errno::PERM || is_unsupported(errno);
         !self.keeps_metadata() && Errno::from_io_error(error).is_some_and(is_refusal)
     }
+}
+
+// The field's type differs between architectures; the numbers have 32 bits on all.
+#[allow(clippy::unnecessary_cast)]
+fn type_of(file: impl AsFd) -> u32 {
+    rustix::fs::fstatfs(file).map_or(0, |found| found.f_type as u32)
+}
+
+pub fn is_in_memory(file: impl AsFd) -> bool {
+    type_of(file) == TMPFS
 }
 
 /// Whether this is one of the ways in which file systems say that they do not have an operation.

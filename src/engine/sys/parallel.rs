@@ -5,11 +5,12 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 use std::thread;
 
+use crate::base::budget::Budget;
 use crate::sys::process;
 
-/// `asked` threads, or one per processor if it is 0.
+/// `asked` threads; if that is 0, one per processor, as far as memory allows.
 pub fn workers(asked: usize) -> usize {
-    if asked == 0 { process::cpus() } else { asked }
+    if asked == 0 { Budget::of_process().workers(process::cpus()) } else { asked }
 }
 
 /// Calls `act` for all of `0..count` until a call returns false. Each worker takes `step` consecutive numbers

@@ -284,7 +284,7 @@ impl Shared<'_> {
         let origin = origin_of(&snapshot)?;
         // Each step has its own journals, so that two steps never share one.
         let state = keep::journals_of_run(context.state_dir, &context.plan.id);
-        let mut options = files::options(root, files, &state, context.indexed, context.memory_limit);
+        let mut options = files::options(root, files, &state, context.indexed);
         if context.plan.content.target.kind == TargetKind::Sandbox && !files::takes_devices(root.as_ref())? {
             options.without_devices = true;
             context.operator.note(&format!("{}: device nodes are left out: none can be made here", step.id));

@@ -45,7 +45,7 @@ fn admit_steps<'a>(
         match &step.work {
             Work::Files(files) => {
                 let root = &context.plan.content.target.root;
-                let options = files::options(root, files, context.state_dir, context.indexed, None);
+                let options = files::options(root, files, context.state_dir, context.indexed);
                 let admitted = context.safeguards.protected.admit(&origin_of(snapshot)?, &options);
                 admitted.map_err(|refusal| refused(&step.component, refusal))?;
             }

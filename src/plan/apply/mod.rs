@@ -81,8 +81,6 @@ pub struct Context<'a> {
     /// Where plans, journals and records are kept.
     pub state_dir: &'a Path,
     pub safeguards: &'a Safeguards,
-    /// The memory limit for each restore, in bytes.
-    pub memory_limit: Option<u64>,
     pub operator: &'a dyn Operator,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,

@@ -66,8 +66,6 @@ pub struct Context<'a> {
     pub state_dir: &'a Path,
     pub history: &'a [Observation],
     pub now: Timestamp,
-    /// The memory limit for restores, in bytes.
-    pub memory_limit: Option<u64>,
     pub monitor: &'a dyn Monitor,
     pub interrupt: &'a Interrupt,
 }
@@ -296,10 +294,9 @@ fn measured(
     snapshot: &Snapshot,
     earlier: &[Step],
 ) -> Result<Option<Shortfall>, PlanError> {
-    let limit = context.memory_limit;
     let options = match &step.work {
         Work::Files(files) => {
-            files::options(component_context.root, files, context.state_dir, context.indexed, limit)
+            files::options(component_context.root, files, context.state_dir, context.indexed)
         }
         Work::Action(_) if !step.entries().is_empty() => {
             let root = files::below(component_context.root, NOWHERE);

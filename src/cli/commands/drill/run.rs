@@ -275,7 +275,6 @@ fn rehearse(
         indexed: &indexed,
         scratch,
         safeguards: &safeguards(choice, context)?,
-        memory_limit: context.memory_limit()?,
         sample,
         operator: &people,
         monitor: &progress,

@@ -70,7 +70,6 @@ fn execute(
         indexed: &indexed,
         state_dir: &state_dir,
         safeguards: &safeguards,
-        memory_limit: context.memory_limit()?,
         operator: &people,
         monitor: &progress,
         interrupt,

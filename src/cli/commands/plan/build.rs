@@ -85,7 +85,6 @@ fn made(source: &str, file: &PlanFile, context: &Context) -> Result<Plan, Failur
         state_dir: &state_dir,
         history: &past,
         now: SystemClock.now(),
-        memory_limit: context.memory_limit()?,
         monitor: &progress,
         interrupt,
     };

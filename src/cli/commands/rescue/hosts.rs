@@ -60,7 +60,6 @@ fn within<T>(
         indexed,
         scratch: &state_dir,
         safeguards: &safeguards(&context.repository(None)?, context)?,
-        memory_limit: context.memory_limit()?,
         sample: None,
         operator: &people,
         monitor: &progress,

@@ -23,8 +23,7 @@ use crate::sys::dir::Listed;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::stat::{FileKind, Stat};
 
-/// Bytes of small files in one batch.
-const BATCH_BYTES: u64 = 1 << 20;
+/// The most small files in one batch, which is otherwise as large as a block.
 const BATCH_FILES: usize = 256;
 
 /// Files being read, and what is known about their links.
@@ -116,7 +115,9 @@ impl<'c> Assembler<'_, '_, 'c> {
         notes.passed(size);
         self.files.batch.push(job);
         self.files.batch_bytes += size;
-        if self.files.batch_bytes >= BATCH_BYTES || self.files.batch.len() >= BATCH_FILES {
+        if self.files.batch_bytes >= self.context.storer.block_bytes() as u64
+            || self.files.batch.len() >= BATCH_FILES
+        {
             self.send_batch()?;
         }
         Ok(())

@@ -16,7 +16,7 @@ use crate::backup::assemble::Assembler;
 use crate::backup::error::BackupError;
 use crate::backup::frames::{Frame, Node};
 use crate::backup::pieces::Slot;
-use crate::backup::trees::{EntrySlot, EntryState};
+use crate::backup::trees::{EntrySlot, EntryState, Slots};
 use crate::base::time::Timestamp;
 use crate::filter::DirFilter;
 use crate::repo::tree::{Entry, LeftOut, decode_directory, decode_entry};
@@ -209,12 +209,12 @@ impl<'c> Assembler<'_, '_, 'c> {
             }
         }
         node.left_out.names.extend(excluded.names);
-        scanned.entries.retain(|found| replace(&mut node.slots, &found.listed.name));
+        scanned.entries.retain(|found| replace(node.slots.open(), &found.listed.name));
         node.pending += 1;
         scanned.dir.rest();
         let old = self.context.catalogue.and_then(|catalogue| catalogue.directory(&path));
-        let old = old.map(|old| old.entries().collect()).unwrap_or_default();
-        Some(Frame { node: number, scanned, old, old_at: 0 })
+        let old = old.map(|old| old.entries()).unwrap_or_default();
+        Some(Frame { node: number, scanned, old })
     }
 
     /// Recreates nodes for the stored directory `path` and its ancestors, and returns its node number. The
@@ -231,7 +231,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             trusted: !old.line.is_empty(),
             state: EntryState::Stored(old.stored.to_vec()),
         });
-        let slots = slots.collect();
+        let slots = Slots::of(slots.collect());
         let (parent, entry, key) = if path == b"/" {
             let (entry, key) = self.looks.top.take()?;
             self.root = None;
@@ -241,7 +241,7 @@ impl<'c> Assembler<'_, '_, 'c> {
             let number = self.reopen(&path[..slash.max(1)])?;
             let above = self.nodes.get_mut(&number)?;
             let name = &path[slash + 1..];
-            let at = above.slots.binary_search_by(|slot| slot.name.as_slice().cmp(name)).ok()?;
+            let at = above.slots.open().binary_search_by(|slot| slot.name.as_slice().cmp(name)).ok()?;
             let EntryState::Stored(line) = &above.slots[at].state else { return None };
             let entry = decode_entry(line, 1).ok()?;
             above.slots[at].state = EntryState::Pending;

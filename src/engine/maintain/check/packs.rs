@@ -9,6 +9,7 @@ use std::time::Instant;
 
 use bytes::Bytes;
 
+use crate::base::budget;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::limits;
@@ -134,7 +135,7 @@ pub fn read_packs(
         take(context, read, findings, damage);
     }
     let results = Mutex::new((findings, damage, progress, sound, Ok(())));
-    let budget = Budget::new(BUDGET_BYTES);
+    let budget = Budget::new(BUDGET_BYTES.min(budget::Budget::of_process().limit_bytes() / 2));
     parallel::for_each(
         context.threads,
         chosen.len(),
@@ -312,7 +313,7 @@ fn read_pack(context: &Context<'_>, pack: &PackRow, sums: &Sums) -> Result<Read,
         || {
             let read = client.get_bounded(&object_key, limits::PACK_MAX_BYTES);
             let object = read.map_err(Unread::Store)?;
-            sealed::open(identities, &object).map_err(Unread::Damaged)
+            sealed::open_owned(identities, object.into()).map_err(Unread::Damaged)
         },
     );
     let plain = match opened {

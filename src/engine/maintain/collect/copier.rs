@@ -7,6 +7,7 @@
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use crate::base::budget::Budget;
 use crate::base::ids::{ChunkId, ChunkKind, PackName};
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::{limits, recycle};
@@ -184,7 +185,7 @@ impl<'a> Worker<'a> {
 /// Collects blocks from all workers into packs, and uploads them.
 struct Output<'a> {
     repository: &'a Repository,
-    pack_bytes: u64,
+    pack_bytes: usize,
     unpublished: Mutex<Unpublished>,
 }
 
@@ -225,6 +226,7 @@ impl Drop for Unpublished {
 impl<'a> Output<'a> {
     fn new(survey: &'a Survey) -> Self {
         let pack_bytes = (survey.stored.values().sum::<u64>() / PACKS_MIN).max(PACK_MIN_BYTES);
+        let pack_bytes = pack_bytes.min(Budget::of_process().pack_bytes() as u64) as usize;
         let (data, meta) = (PackWriter::create(ChunkKind::Data), PackWriter::create(ChunkKind::Meta));
         let (uploads, rows, written) = Default::default();
         let unpublished = Unpublished { data, meta, uploads, rows, written };
@@ -235,10 +237,10 @@ impl<'a> Output<'a> {
         let mut state = lock(&self.unpublished);
         let pack = state.pack(kind);
         pack.push(frame, chunks.iter().map(|(_, len)| len).sum(), chunks);
-        if pack.is_full() || pack.frame_bytes() as u64 >= self.pack_bytes {
+        if pack.is_full(self.pack_bytes) {
             self.upload(&mut state, kind)?;
         }
-        if state.rows.chunks.len() >= limits::SEGMENT_TARGET_CHUNKS {
+        if state.rows.chunks.len() >= Budget::of_process().segment_chunks() {
             self.publish(&mut state)
         } else {
             Ok(())

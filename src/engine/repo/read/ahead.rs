@@ -5,22 +5,24 @@
 //! for the following bytes. The read-ahead grows only as it is used, so reading a single directory stays
 //! cheap.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 use std::ops::Range;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 
+use crate::base::budget::Budget;
 use crate::base::ids::{ChunkKind, PackName};
 use crate::base::limits;
 use crate::crypto::sealed::{SEALED_HEADER_MAX, expected_sealed_range};
 use crate::index::rows::PackRow;
-use crate::pack::reader::PackReader;
+use crate::pack::reader::{PackError, PackReader};
 use crate::repo::copies::slice;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::sys::process::beside;
 
 /// Maximum gap between a pack's header and its first range for both to be fetched in one request.
 const HEADER_GAP_BYTES: u64 = 4 << 20;
@@ -28,10 +30,13 @@ const HEADER_GAP_BYTES: u64 = 4 << 20;
 const FIRST_BYTES: u64 = 1 << 20;
 /// Factor by which the read-ahead grows each time.
 const GROWTH: u64 = 4;
-const KEPT_MAX_BYTES: usize = 128 << 20;
+/// Packs that are read at about the same time.
+const HEADERS_AT_ONCE: usize = 32;
 
-/// Read-ahead if all trees are needed: a complete pack of the size that we write.
-const WHOLE_BYTES: u64 = limits::PACK_TARGET_BYTES as u64 / 4 * 5;
+/// Read-ahead if all trees are needed: a complete pack of the size that we write, if memory allows.
+fn whole_bytes() -> u64 {
+    (limits::PACK_TARGET_BYTES / 4 * 5).min(Budget::of_process().ahead_bytes()) as u64
+}
 
 /// The prefixes of packs of trees that have been fetched so far.
 #[derive(Debug, Default)]
@@ -39,6 +44,8 @@ pub(super) struct ReadAhead {
     kept: Mutex<Kept>,
     /// True if all trees of a snapshot will be read.
     wants_all: AtomicBool,
+    /// The packs whose headers were last asked for.
+    headers: Mutex<VecDeque<PackName>>,
 }
 
 #[derive(Debug, Default)]
@@ -56,6 +63,17 @@ impl ReadAhead {
         self.kept.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Notes that the header of `pack` is needed; false if another read has just done so.
+    fn asks_for_header(&self, pack: PackName) -> bool {
+        let mut asked = self.headers.lock().unwrap_or_else(PoisonError::into_inner);
+        let is_first = !asked.contains(&pack);
+        if is_first {
+            asked.truncate(HEADERS_AT_ONCE - 1);
+            asked.push_front(pack);
+        }
+        is_first
+    }
+
     fn beginning(&self, pack: &PackName) -> Prefix {
         Arc::clone(self.kept().packs.entry(*pack).or_default())
     }
@@ -64,7 +82,7 @@ impl ReadAhead {
     fn grow(&self, more: usize) {
         let mut kept = self.kept();
         kept.bytes += more;
-        if kept.bytes > KEPT_MAX_BYTES {
+        if kept.bytes > Budget::of_process().ahead_bytes() {
             *kept = Kept::default();
             // The packs do not all fit in memory, so stop fetching them whole, which would thrash.
             self.wants_all.store(false, Ordering::Relaxed);
@@ -78,10 +96,19 @@ impl IndexedRepository {
         self.ahead.wants_all.store(true, Ordering::Relaxed);
     }
 
+    /// Frees what was kept for reading trees. Packs that were read ahead stay if memory allows, because
+    /// fetching them again would cost round trips.
+    pub fn release_trees(&self) {
+        self.release_blocks();
+        if Budget::of_process().is_tight() {
+            *self.ahead.kept() = Kept::default();
+        }
+    }
+
     /// Whether to fetch the whole pack at once. This pays off because the root tree is stored last.
     fn reads_whole(&self, pack: &PackRow) -> bool {
         let wants_all = self.ahead.wants_all.load(Ordering::Relaxed);
-        wants_all && pack.kind == ChunkKind::Meta && pack.sealed_len <= WHOLE_BYTES
+        wants_all && pack.kind == ChunkKind::Meta && pack.sealed_len <= whole_bytes()
     }
 
     /// True if the store is remote, so that each request costs a round trip.
@@ -96,12 +123,13 @@ impl IndexedRepository {
         }
         // Only an estimate: the header has the exact value.
         let hint = expected_sealed_range(plain.clone(), pack.sealed_len).ok()?;
+        let is_first = self.ahead.asks_for_header(pack.name);
         if hint.start > HEADER_GAP_BYTES && !self.reads_whole(pack) {
-            return None;
+            return self.read_beside_header(pack, plain, hint, is_first);
         }
         let identities = self.identities(pack.kind).ok()?;
         let end = hint.end.max((SEALED_HEADER_MAX as u64).min(pack.sealed_len));
-        let object = match self.fetch_ahead(pack, 0..end) {
+        let mut object = match self.fetch_ahead(pack, 0..end) {
             Ok(object) => object,
             Err(source) => return Some(Err(ReadError::Fetch { pack: pack.name, source })),
         };
@@ -111,14 +139,34 @@ impl IndexedRepository {
         let reader = Arc::new(reader);
         self.keep_header(pack.name, &reader);
         let range = reader.sealed_range::<StoreError>(plain.clone()).ok()?;
-        let pieces = slice(&key, &object, range).ok()?;
-        match reader.open_range::<StoreError>(plain, &pieces) {
-            Ok(read) => Some(Ok(read)),
-            Err(error) => {
-                self.forget_ahead(&pack.name);
-                Some(Err(pack_error(pack.name, error)))
-            }
-        }
+        (range.end <= end).then(|| {
+            object.truncate(range.end as usize);
+            let read = reader.open_range(plain, object, range.start as usize);
+            read.map_err(|error| self.distrust(pack, error))
+        })
+    }
+
+    /// Fetches the range `hint`, in which `plain` is expected, without waiting for the pack's header. That is
+    /// fetched at the same time if this read `is_first`; otherwise another one is about to bring it.
+    fn read_beside_header(
+        &self,
+        pack: &PackRow,
+        plain: Range<u64>,
+        hint: Range<u64>,
+        is_first: bool,
+    ) -> Option<Result<Vec<u8>, ReadError>> {
+        let header = || self.pack_reader(&pack.name, pack.kind, pack.sealed_len);
+        let pieces = || self.fetch_ahead(pack, hint.clone());
+        let (pieces, reader) = if is_first { beside(pieces, header) } else { (pieces(), header()) };
+        let reader = match reader {
+            Ok(reader) => reader,
+            Err(error) => return Some(Err(error)),
+        };
+        (reader.sealed_range::<StoreError>(plain.clone()).ok()? == hint).then(|| {
+            let read =
+                pieces.map_err(PackError::Fetch).and_then(|pieces| reader.open_range(plain, pieces, 0));
+            read.map_err(|error| self.distrust(pack, error))
+        })
     }
 
     /// Fetches `range` of a pack, reading ahead if it is a pack of trees on a remote store.
@@ -134,24 +182,24 @@ impl IndexedRepository {
             return slice(&key, &beginning, range);
         }
         // Fetch a range far beyond the cached prefix on its own: the gap may never be needed.
-        if range.start > have.saturating_mul(GROWTH).max(HEADER_GAP_BYTES) && !self.reads_whole(pack) {
+        let reach = have.saturating_mul(GROWTH).max(HEADER_GAP_BYTES).min(whole_bytes());
+        if range.start > reach && !self.reads_whole(pack) {
             drop(beginning);
             return self.fetch(&pack.name, range);
         }
-        let first = if self.ahead.wants_all.load(Ordering::Relaxed) { WHOLE_BYTES } else { FIRST_BYTES };
-        let wanted = have.saturating_mul(GROWTH).max(first);
+        let first = if self.ahead.wants_all.load(Ordering::Relaxed) { whole_bytes() } else { FIRST_BYTES };
+        let wanted = have.saturating_mul(GROWTH).max(first).min(whole_bytes());
         let end = range.end.max(wanted.min(pack.sealed_len));
         let more = self.fetch(&pack.name, have..end)?;
-        let mut longer = BytesMut::with_capacity(beginning.len() + more.len());
-        longer.extend_from_slice(&beginning);
-        longer.extend_from_slice(&more);
-        *beginning = longer.freeze();
         self.ahead.grow(more.len());
+        *beginning = if have == 0 { more } else { [&beginning[..], &more[..]].concat().into() };
         slice(&key, &beginning, range)
     }
 
-    /// Discards the cached data of a pack that failed verification.
-    pub(super) fn forget_ahead(&self, pack: &PackName) {
-        self.ahead.kept().packs.remove(pack);
+    /// Discards all that is cached of a pack that could not be read, and names it in the `error`.
+    pub(super) fn distrust(&self, pack: &PackRow, error: PackError<StoreError>) -> ReadError {
+        self.ahead.kept().packs.remove(&pack.name);
+        self.readers.lock().unwrap_or_else(PoisonError::into_inner).remove(&pack.name);
+        pack_error(pack.name, error)
     }
 }

@@ -24,7 +24,7 @@ use crate::restore::execute::execute;
 use crate::restore::guard::{Guards, UNPROTECTED};
 use crate::restore::options::RestoreOptions;
 use crate::restore::plan::{RestorePlan, plan};
-use crate::restore::source::{Origin, PackRef, Source, SourceError};
+use crate::restore::source::{Origin, PackRef, Source, SourceError, TakeEntry};
 use crate::restore::summary::RestoreSummary;
 use crate::restore::trust::{Consent, Trust};
 use crate::store::archive::{ArchiveClass, WarmUp, Warmth};
@@ -263,9 +263,9 @@ impl Source for World {
         }
     }
 
-    fn directory(&self, list: &ChunkList) -> Result<(Vec<Entry>, LeftOut), SourceError> {
-        let left_out = list.ids.first().and_then(|id| self.left_out.get(id));
-        Ok((self.tree(list)?, left_out.cloned().unwrap_or_default()))
+    fn each_entry(&self, list: &ChunkList, take: &mut TakeEntry<'_>) -> Result<LeftOut, SourceError> {
+        self.tree(list)?.into_iter().try_for_each(take)?;
+        Ok(list.ids.first().and_then(|id| self.left_out.get(id)).cloned().unwrap_or_default())
     }
 
     fn resolve(&self, list: &ChunkList) -> Result<Vec<ChunkId>, SourceError> {

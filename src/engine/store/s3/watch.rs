@@ -151,7 +151,8 @@ pub async fn read_all(
         Some(size) if size != bytes.len() as u64 => Err(Broken::CutOff(bytes.len() as u64, size)),
         _ => Ok(()),
     });
-    let bytes = recycle::into_bytes(bytes);
+    // The reader decrypts it in place, and returns it to the pool.
+    let bytes = Bytes::from(bytes);
     match read {
         Ok(()) => Ok(bytes),
         Err(broken) => Err((broken, bytes)),

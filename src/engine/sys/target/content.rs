@@ -4,10 +4,10 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt as _;
 
-use rustix::fs::FallocateFlags;
+use rustix::fs::{FallocateFlags, StatVfs};
 use rustix::io::Errno;
 
-use crate::sys::habits::is_unsupported;
+use crate::sys::habits::{is_in_memory, is_unsupported};
 
 /// Writes all of `bytes` at `offset`. Parts that are never written remain holes.
 pub fn write_all_at(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
@@ -33,6 +33,16 @@ pub fn preallocate(file: &File, offset: u64, length_bytes: u64) -> io::Result<()
         Err(error) if is_unsupported(error) => Ok(()),
         result => Ok(result?),
     }
+}
+
+/// Like [`preallocate`], for a new file. In memory, allocating is as slow as writing and nothing can be
+/// contiguous, so there it is enough that the space is free now.
+pub fn expect_room(file: &File, size_bytes: u64) -> io::Result<()> {
+    let is_free = |found: StatVfs| found.f_bavail.saturating_mul(found.f_frsize) >= size_bytes;
+    if is_in_memory(file) && rustix::fs::fstatvfs(file).is_ok_and(is_free) {
+        return Ok(());
+    }
+    preallocate(file, 0, size_bytes)
 }
 
 /// Reserves space for overwriting `file` with `size_bytes`, where the file system can. A failure leaves the

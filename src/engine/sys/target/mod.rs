@@ -18,12 +18,13 @@ use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use rustix::fs::{Access, AtFlags, FileType, Mode, OFlags};
+use rustix::fs::{Access, AtFlags, CWD, FileType, Mode, OFlags};
 use rustix::io::Errno;
 
 use crate::sys::dir::DirHandle;
 use crate::sys::error::{SysError, SysResult};
 use crate::sys::habits;
+use crate::sys::meta::xattrs::fd_path;
 use crate::sys::open;
 use crate::sys::path::{Place, check_name};
 use crate::sys::stat::{FileKind, Stat};
@@ -146,6 +147,21 @@ impl TargetDir {
         let flags = OFlags::RDWR | OFlags::CREATE | OFlags::EXCL | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         self.with_name("create", name, |dir| {
             Ok(rustix::fs::openat(dir, name, flags, Mode::from_raw_mode(0o600))?.into())
+        })
+    }
+
+    /// Creates a private file without a name, which vanishes with its last handle unless it gets one. `None` if
+    /// the file system is not known to keep such files as it keeps others.
+    pub fn create_nameless(&self) -> Option<File> {
+        let flags = OFlags::RDWR | OFlags::TMPFILE | OFlags::CLOEXEC;
+        let create = || rustix::fs::openat(self, c".", flags, Mode::from_raw_mode(0o600)).ok();
+        self.0.habits().has_nameless_files().then(create)?.map(File::from)
+    }
+
+    /// Gives a file from [`Self::create_nameless`] the name `name`, which must not exist.
+    pub fn name_file(&self, file: &File, name: &[u8]) -> SysResult<()> {
+        self.with_name("create", name, |dir| {
+            Ok(rustix::fs::linkat(CWD, fd_path(file), dir, name, AtFlags::SYMLINK_FOLLOW)?)
         })
     }
 

@@ -1,0 +1,184 @@
+//! Gathers one worker's chunks into blocks, and compresses them.
+//!
+//! Chunks that were read together are compressed together. The better data shrinks, the larger its blocks
+//! become: zstd gains from the longer context, and reading one file still fetches about as much.
+
+use std::sync::atomic::Ordering;
+
+use crate::backup::error::BackupError;
+use crate::backup::storer::Storer;
+use crate::base::ids::{ChunkId, ChunkKind};
+use crate::base::{limits, recycle};
+use crate::compress::Compressor;
+use crate::repo::tree::ChunkList;
+
+pub struct BlockWriter<'s, 'a> {
+    pub storer: &'s Storer<'a>,
+    compressor: Compressor,
+    data: OpenBlock,
+    meta: OpenBlock,
+    frame: Vec<u8>,
+    sealed: Vec<u8>,
+}
+
+#[derive(Default)]
+struct OpenBlock {
+    plain: Vec<u8>,
+    chunks: Vec<(ChunkId, u32)>,
+}
+
+/// The size of the next block of contents, given that the last shrank from `plain` to `frame` bytes.
+fn next_target(plain: usize, frame: usize) -> usize {
+    (plain.saturating_mul(limits::BLOCK_TARGET_BYTES) / frame.max(1))
+        .clamp(limits::BLOCK_TARGET_BYTES, limits::BLOCK_TARGET_MAX_BYTES)
+}
+
+impl<'s, 'a> BlockWriter<'s, 'a> {
+    /// Creates a writer for one thread.
+    pub fn new(storer: &'s Storer<'a>) -> Result<Self, BackupError> {
+        let compressor = Compressor::new(storer.level).map_err(BackupError::Compress)?;
+        let (data, meta, frame, sealed) = Default::default();
+        Ok(Self { storer, compressor, data, meta, frame, sealed })
+    }
+
+    /// Stores `plain` unless the repository has it; returns its id.
+    pub fn put(&mut self, kind: ChunkKind, plain: &[u8]) -> Result<ChunkId, BackupError> {
+        debug_assert!(plain.len() <= limits::CHUNK_MAX_BYTES);
+        let id = self.storer.id_of(kind, plain);
+        self.put_as(kind, id, plain)?;
+        Ok(id)
+    }
+
+    /// Stores `plain`, whose id is known already, unless the repository has it.
+    pub fn put_as(&mut self, kind: ChunkKind, id: ChunkId, plain: &[u8]) -> Result<(), BackupError> {
+        if self.storer.claim(&id, plain.len()) { self.append(kind, id, plain) } else { Ok(()) }
+    }
+
+    fn append(&mut self, kind: ChunkKind, id: ChunkId, plain: &[u8]) -> Result<(), BackupError> {
+        let (block, target) = match kind {
+            ChunkKind::Data => (&mut self.data, self.storer.block_bytes()),
+            // Trees are read one by one, so their blocks stay small.
+            ChunkKind::Meta => (&mut self.meta, limits::BLOCK_TARGET_BYTES),
+        };
+        if block.plain.capacity() == 0 {
+            // Untouched memory costs nothing, whereas growing leaves the old buffer behind.
+            block.plain =
+                Vec::with_capacity(limits::BLOCK_TARGET_MAX_BYTES + self.storer.chunker().max_bytes());
+        }
+        block.plain.extend_from_slice(plain);
+        block.chunks.push((id, plain.len() as u32));
+        if block.plain.len() >= target { self.flush_block(kind) } else { Ok(()) }
+    }
+
+    /// Stores the chunks of contents that lie in `piece` and end at `ends`, and returns their ids. If the new
+    /// ones are enough for a block, they are compressed where they are.
+    pub fn put_piece(&mut self, mut piece: Vec<u8>, ends: &[usize]) -> Result<Vec<ChunkId>, BackupError> {
+        let (mut ids, mut new) = (Vec::with_capacity(ends.len()), Vec::with_capacity(ends.len()));
+        let (mut start, mut new_bytes) = (0, 0);
+        for end in ends.iter().copied() {
+            let (id, len) = (self.storer.id_of(ChunkKind::Data, &piece[start..end]), end - start);
+            if self.storer.claim(&id, len) {
+                if new_bytes < start {
+                    piece.copy_within(start..end, new_bytes);
+                }
+                new.push((id, len as u32));
+                new_bytes += len;
+            }
+            ids.push(id);
+            start = end;
+        }
+        if new_bytes >= self.storer.block_bytes() / 4 * 3 {
+            self.store(ChunkKind::Data, &piece[..new_bytes], new)?;
+        } else {
+            let mut at = 0;
+            for (id, len) in new {
+                self.append(ChunkKind::Data, id, &piece[at..at + len as usize])?;
+                at += len as usize;
+            }
+        }
+        recycle::give(piece);
+        Ok(ids)
+    }
+
+    /// Cuts `plain` into chunks, stores them, and returns their ids.
+    pub fn put_all(&mut self, kind: ChunkKind, plain: &[u8]) -> Result<Vec<ChunkId>, BackupError> {
+        let mut ids = Vec::new();
+        self.put_start(kind, plain, true, &mut ids)?;
+        Ok(ids)
+    }
+
+    /// Like [`Self::put_all`], for a tree or a list that consists of `parts`; it is never whole in memory.
+    pub fn put_joined<'p>(
+        &mut self,
+        parts: impl Iterator<Item = &'p [u8]>,
+    ) -> Result<Vec<ChunkId>, BackupError> {
+        let (mut ids, mut plain) = (Vec::new(), Vec::new());
+        for part in parts {
+            plain.extend_from_slice(part);
+            plain.drain(..self.put_start(ChunkKind::Meta, &plain, false, &mut ids)?);
+        }
+        self.put_start(ChunkKind::Meta, &plain, true, &mut ids)?;
+        Ok(ids)
+    }
+
+    /// Stores the chunks at the start of `plain` that are complete, or all if it has `ended`. Adds them to
+    /// `ids`, and returns their length.
+    fn put_start(
+        &mut self,
+        kind: ChunkKind,
+        plain: &[u8],
+        ended: bool,
+        ids: &mut Vec<ChunkId>,
+    ) -> Result<usize, BackupError> {
+        let mut at = 0;
+        while let Some(len) = self.storer.chunker().first_len(&plain[at..], ended) {
+            ids.push(self.put(kind, &plain[at..at + len])?);
+            at += len;
+        }
+        Ok(at)
+    }
+
+    /// Builds an entry's chunk list: inline if short, otherwise stored in separate chunks.
+    pub fn put_list(&mut self, ids: &[ChunkId]) -> Result<ChunkList, BackupError> {
+        if ids.len() <= limits::INLINE_CHUNKS_MAX {
+            return Ok(ChunkList { ids: ids.to_vec(), indirect: false });
+        }
+        Ok(ChunkList { ids: self.put_joined(ids.iter().map(|id| &id.0[..]))?, indirect: true })
+    }
+
+    /// Compresses the open blocks and passes them to the storer. The writer remains usable.
+    pub fn flush(&mut self) -> Result<(), BackupError> {
+        self.flush_block(ChunkKind::Data)?;
+        self.flush_block(ChunkKind::Meta)
+    }
+
+    fn open(&mut self, kind: ChunkKind) -> &mut OpenBlock {
+        match kind {
+            ChunkKind::Data => &mut self.data,
+            ChunkKind::Meta => &mut self.meta,
+        }
+    }
+
+    fn flush_block(&mut self, kind: ChunkKind) -> Result<(), BackupError> {
+        let OpenBlock { mut plain, chunks } = std::mem::take(self.open(kind));
+        let stored = if plain.is_empty() { Ok(()) } else { self.store(kind, &plain, chunks) };
+        plain.clear();
+        self.open(kind).plain = plain;
+        stored
+    }
+
+    fn store(
+        &mut self,
+        kind: ChunkKind,
+        plain: &[u8],
+        chunks: Vec<(ChunkId, u32)>,
+    ) -> Result<(), BackupError> {
+        // zstd adds less than this to what it cannot compress.
+        let start = recycle::align(&mut self.frame, plain.len() + plain.len() / 128 + 64);
+        let len = self.compressor.compress(plain, &mut self.frame).map_err(BackupError::Compress)?;
+        if kind == ChunkKind::Data {
+            self.storer.block_bytes.store(next_target(plain.len(), len), Ordering::Relaxed);
+        }
+        self.storer.push_block(kind, &self.frame[start..], chunks, &mut self.sealed)
+    }
+}

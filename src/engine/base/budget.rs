@@ -1,0 +1,132 @@
+//! How much memory the process may use, and the share of each part that grows with the data.
+//!
+//! Whatever buffers, caches or collects asks here, so that one limit holds for all of them together. The
+//! shares of a backup add up to the limit, and so do those of a restore. Each also has a maximum, beyond which
+//! more memory gains nothing. Less memory costs requests and time, never correctness.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use crate::base::limits;
+
+/// The smallest limit that can be kept; lower ones count as this.
+const LIMIT_MIN_BYTES: u64 = 64 << 20;
+/// The program's code, its stacks and its small allocations.
+const PROGRAM_BYTES: u64 = 40 << 20;
+/// What a thread holds that compresses or decompresses: blocks, frames and zstd's tables.
+const WORKER_BYTES: u64 = 12 << 20;
+/// What a chunk costs from its claim until its segment is stored.
+const UNPUBLISHED_CHUNK_BYTES: u64 = 256;
+
+static LIMIT_BYTES: AtomicU64 = AtomicU64::new(u64::MAX);
+
+/// A limit in bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Budget(u64);
+
+impl Budget {
+    pub fn new(limit_bytes: u64) -> Self {
+        Self(limit_bytes.max(LIMIT_MIN_BYTES))
+    }
+
+    /// The budget that was last applied; unlimited before that.
+    pub fn of_process() -> Self {
+        Self(LIMIT_BYTES.load(Ordering::Relaxed))
+    }
+
+    /// Makes this the budget of the process.
+    pub fn apply(self) {
+        LIMIT_BYTES.store(self.0, Ordering::Relaxed);
+    }
+
+    pub fn limit_bytes(self) -> u64 {
+        self.0
+    }
+
+    /// Whether the caches and the buffers of a restore cannot all have their maximum at once.
+    pub fn is_tight(self) -> bool {
+        self.0 < 1 << 30
+    }
+
+    /// One of `parts` equal shares of what the program itself leaves, and at most `max`.
+    fn share(self, parts: u64, max: usize) -> usize {
+        usize::try_from((self.0 - PROGRAM_BYTES) / parts).unwrap_or(usize::MAX).min(max)
+    }
+
+    /// Threads that compress or decompress, on a machine with `cpus` processors.
+    pub fn workers(self, cpus: usize) -> usize {
+        self.share(4 * WORKER_BYTES, cpus).max(cpus.min(2))
+    }
+
+    /// The size of a pack that is put together in memory. Up to five are there at once.
+    pub fn pack_bytes(self) -> usize {
+        self.share(10, limits::PACK_TARGET_BYTES)
+    }
+
+    /// Chunks after which a writer publishes a segment, and can forget them.
+    pub fn segment_chunks(self) -> usize {
+        self.share(5 * UNPUBLISHED_CHUNK_BYTES, limits::SEGMENT_TARGET_CHUNKS)
+    }
+
+    /// Rows of the index that are sorted in memory, while it is read from the repository.
+    pub fn index_bytes(self) -> usize {
+        self.share(8, 48 << 20)
+    }
+
+    /// Contents that are on their way from a remote store.
+    pub fn fetch_bytes(self) -> usize {
+        self.share(3, 128 << 20)
+    }
+
+    /// Decompressed blocks that may be needed again.
+    pub fn cache_bytes(self) -> usize {
+        self.share(4, 64 << 20)
+    }
+
+    /// Packs of trees that are read ahead from a remote store.
+    pub fn ahead_bytes(self) -> usize {
+        self.share(4, 128 << 20)
+    }
+
+    /// Buffers that wait to be used again.
+    pub fn idle_bytes(self) -> usize {
+        self.share(6, 128 << 20)
+    }
+
+    /// One table with a row for each file; a larger one moves to the disk.
+    pub fn table_bytes(self) -> usize {
+        self.share(24, usize::MAX)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn the_shares_of_a_command_stay_within_the_limit(limit in (128u64 << 20)..(4 << 30), cpus in 1usize..256) {
+            let budget = Budget::new(limit);
+            let workers = budget.workers(cpus) * WORKER_BYTES as usize;
+            let chunks = budget.segment_chunks() * UNPUBLISHED_CHUNK_BYTES as usize;
+            let tables = 5 * budget.table_bytes();
+            let backup = workers + 5 * budget.pack_bytes() + chunks;
+            let planning = tables + budget.cache_bytes() + budget.ahead_bytes() + budget.idle_bytes();
+            let writing = tables + workers + budget.fetch_bytes() + budget.idle_bytes();
+            for used in [backup, planning, writing] {
+                prop_assert!(PROGRAM_BYTES + used as u64 <= limit, "{used} of {limit}");
+            }
+            prop_assert!((1..=cpus).contains(&budget.workers(cpus)));
+        }
+    }
+
+    #[test]
+    fn the_smallest_budget_still_holds_a_block_and_the_largest_changes_no_target() {
+        let (least, most) = (Budget::new(0), Budget::new(u64::MAX));
+        assert!(least.pack_bytes() > limits::BLOCK_TARGET_BYTES && least.segment_chunks() > 10_000);
+        assert!(least.cache_bytes().min(least.fetch_bytes()) > limits::BLOCK_TARGET_MAX_BYTES);
+        assert_eq!(most.pack_bytes(), limits::PACK_TARGET_BYTES);
+        assert_eq!((most.segment_chunks(), most.workers(200)), (limits::SEGMENT_TARGET_CHUNKS, 200));
+    }
+}

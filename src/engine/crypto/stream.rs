@@ -1,0 +1,143 @@
+//! Seals an object while it is written, so that it is never whole in memory.
+//!
+//! Several threads may feed one object. Only taking a [`Portion`] needs the sealer: that assigns the numbers of
+//! its pieces, and with them its place. Portions can then be encrypted and written in any order.
+
+use std::sync::Arc;
+
+use crate::crypto::error::CryptoError;
+use crate::crypto::header;
+use crate::crypto::payload::{PIECE_LEN, PayloadKey, SEALED_PIECE_LEN};
+use crate::crypto::sealed::X25519_HEADER_LEN;
+use crate::crypto::x25519::Recipient;
+
+/// Encrypted bytes that are written at once: few enough to stay in the processor's cache.
+const WRITE_BYTES: usize = 4 * SEALED_PIECE_LEN;
+
+pub struct Sealer {
+    key: Arc<PayloadKey>,
+    /// Goes with the first portion that has a piece.
+    header: Vec<u8>,
+    /// The plaintext after the pieces given out. Even a full piece waits here, for it may be the last.
+    rest: Vec<u8>,
+    pieces: u64,
+}
+
+/// Whole pieces of an object, not yet encrypted.
+#[must_use = "an object is complete only once all its portions are written"]
+pub struct Portion<'a> {
+    key: Arc<PayloadKey>,
+    header: Vec<u8>,
+    numbers: std::ops::Range<u64>,
+    /// The plaintext is `head`, which is at most one piece, and then `body`.
+    head: Vec<u8>,
+    body: &'a [u8],
+    ends_object: bool,
+}
+
+impl Sealer {
+    pub fn create(recipient: &Recipient) -> Result<Self, CryptoError> {
+        let mut header = Vec::new();
+        let key = Arc::new(header::write_x25519(recipient, &mut header)?);
+        Ok(Self { key, header, rest: Vec::new(), pieces: 0 })
+    }
+
+    /// Appends `plain`, and returns the pieces that are complete now.
+    pub fn push<'a>(&mut self, plain: &'a [u8]) -> Portion<'a> {
+        let count = (self.rest.len() + plain.len()).saturating_sub(1) / PIECE_LEN;
+        let (body, later) = plain.split_at((count * PIECE_LEN).saturating_sub(self.rest.len()));
+        let portion = self.take(count, body, false);
+        self.rest.extend_from_slice(later);
+        portion
+    }
+
+    /// Ends the object with `plain`.
+    pub fn finish(mut self, plain: &[u8]) -> Portion<'_> {
+        let count = (self.rest.len() + plain.len()).div_ceil(PIECE_LEN).max(1);
+        self.take(count, plain, true)
+    }
+
+    fn take<'a>(&mut self, count: usize, body: &'a [u8], ends_object: bool) -> Portion<'a> {
+        let numbers = self.pieces..self.pieces + count as u64;
+        self.pieces = numbers.end;
+        let take = |bytes: &mut Vec<u8>| if count > 0 { std::mem::take(bytes) } else { Vec::new() };
+        let (header, head) = (take(&mut self.header), take(&mut self.rest));
+        Portion { key: Arc::clone(&self.key), header, numbers, head, body, ends_object }
+    }
+}
+
+impl Portion<'_> {
+    /// Encrypts the pieces in `buffer`, and passes them to `write` with their offset in the object.
+    pub fn write<E>(
+        self,
+        buffer: &mut Vec<u8>,
+        mut write: impl FnMut(u64, &[u8]) -> Result<(), E>,
+    ) -> Result<(), E> {
+        let Self { key, header, numbers, mut head, mut body, ends_object } = self;
+        let mut offset = (X25519_HEADER_LEN - header.len()) as u64 + numbers.start * SEALED_PIECE_LEN as u64;
+        buffer.clear();
+        buffer.extend_from_slice(&header);
+        for number in numbers.clone() {
+            let (start, is_final) = (buffer.len(), number + 1 == numbers.end);
+            let (now, later) = body.split_at(body.len().min(PIECE_LEN - head.len()));
+            buffer.append(&mut head);
+            buffer.extend_from_slice(now);
+            body = later;
+            let tag = key.seal_piece(number, is_final && ends_object, &mut buffer[start..]);
+            buffer.extend_from_slice(tag.as_ref());
+            if is_final || buffer.len() >= WRITE_BYTES {
+                write(offset, buffer)?;
+                offset += buffer.len() as u64;
+                buffer.clear();
+            }
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::io::Read as _;
+
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::crypto::sealed::sealed_len;
+    use crate::crypto::x25519::Identity;
+
+    fn lengths() -> impl Strategy<Value = usize> {
+        let near_a_piece =
+            (0..4usize, 0..3usize).prop_map(|(n, off)| (n * PIECE_LEN + off).saturating_sub(1));
+        prop_oneof![near_a_piece, 0..400_000usize]
+    }
+
+    proptest! {
+        #![proptest_config(ProptestConfig::with_cases(100))]
+
+        #[test]
+        fn the_age_library_reads_portions_that_were_written_backwards(
+            lengths in prop::collection::vec(lengths(), 1..6),
+        ) {
+            let identity = Identity::generate();
+            let plain: Vec<u8> = (0..lengths.iter().sum()).map(|at: usize| (at % 251) as u8).collect();
+            let (mut sealer, mut rest) = (Sealer::create(&identity.to_recipient()).unwrap(), &plain[..]);
+            let mut portions: Vec<Portion<'_>> =
+                lengths[1..].iter().map(|len| sealer.push(rest.split_off(..*len).unwrap())).collect();
+            portions.push(sealer.finish(rest));
+            let (mut object, mut written) = (vec![0; sealed_len(plain.len())], 0);
+            for portion in portions.into_iter().rev() {
+                let put = |offset: u64, bytes: &[u8]| {
+                    object[offset as usize..][..bytes.len()].copy_from_slice(bytes);
+                    written += bytes.len();
+                    Ok::<_, ()>(())
+                };
+                portion.write(&mut Vec::new(), put).unwrap();
+            }
+            prop_assert_eq!(written, object.len());
+            let (decryptor, mut opened) = (age::Decryptor::new(&object[..]).unwrap(), Vec::new());
+            let mut reader = decryptor.decrypt(std::iter::once(&identity.0 as _)).unwrap();
+            reader.read_to_end(&mut opened).unwrap();
+            prop_assert!(opened == plain);
+        }
+    }
+}

@@ -1,0 +1,60 @@
+//! Decodes a tree that arrives in parts, which may end anywhere in a line.
+
+use std::io::BufRead as _;
+
+use crate::base::limits;
+use crate::repo::tree::{Entry, LeftOut, TreeError, decode_entry, left_out};
+
+#[derive(Default)]
+pub struct Decoder {
+    /// The beginning of a line whose end has not come yet.
+    begun: Vec<u8>,
+    lines: usize,
+    bytes: u64,
+    last_name: Vec<u8>,
+    left_out: LeftOut,
+}
+
+impl Decoder {
+    /// Returns the entries that end in `part`, sorted and checked.
+    pub fn push(&mut self, mut part: &[u8]) -> Result<Vec<Entry>, TreeError> {
+        self.bytes += part.len() as u64;
+        if self.bytes > limits::TREE_MAX_BYTES {
+            return Err(TreeError::Value {
+                line: self.lines + 1,
+                what: "the directory exceeds the size limit",
+            });
+        }
+        let (mut entries, mut line) = (Vec::new(), std::mem::take(&mut self.begun));
+        // Reading from memory cannot fail.
+        while part.read_until(b'\n', &mut line).is_ok() && line.ends_with(b"\n") {
+            entries.extend(self.line(&line)?);
+            line.clear();
+        }
+        self.begun = line;
+        Ok(entries)
+    }
+
+    /// Returns the names that were left out; fails if the last line is incomplete.
+    pub fn finish(mut self) -> Result<LeftOut, TreeError> {
+        let begun = std::mem::take(&mut self.begun);
+        if !begun.is_empty() {
+            self.line(&begun)?;
+        }
+        Ok(self.left_out)
+    }
+
+    fn line(&mut self, text: &[u8]) -> Result<Option<Entry>, TreeError> {
+        self.lines += 1;
+        if self.lines == 1 && text.starts_with(left_out::MARK) {
+            self.left_out = LeftOut::decode(text)?;
+            return Ok(None);
+        }
+        let entry = decode_entry(text, self.lines)?;
+        if self.last_name >= entry.name {
+            return Err(TreeError::Value { line: self.lines, what: "names are not in ascending order" });
+        }
+        self.last_name.clone_from(&entry.name);
+        Ok(Some(entry))
+    }
+}

@@ -1,0 +1,57 @@
+//! An unfinished object in a directory store: a file without a name, which is linked into place at the end.
+//!
+//! It may stay open for hours. Unlike a named draft, it cannot be mistaken for an abandoned one, and a killed
+//! process leaves nothing behind.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt as _;
+
+use crate::store::BlockingStore as _;
+use crate::store::directory::{DirectoryStore, TMP};
+use crate::store::draft::Spool;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::sys::habits;
+
+#[derive(Debug)]
+pub(super) struct Nameless {
+    store: DirectoryStore,
+    key: Key,
+    file: File,
+}
+
+impl Nameless {
+    /// `None` if there can be no such file. An ordinary write then succeeds, or tells why it cannot.
+    pub(super) fn begin(store: &DirectoryStore, key: &Key) -> Option<Self> {
+        let file = store.0.ensure_folder(store.0.root.root(), TMP).ok()?.create_nameless()?;
+        store.0.sharing.adopt(&file, false);
+        Some(Self { store: store.clone(), key: key.clone(), file })
+    }
+
+    fn failed(&self, error: io::Error) -> StoreError {
+        self.store.0.write_error(&self.key, error)
+    }
+}
+
+impl Spool for Nameless {
+    fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StoreError> {
+        self.file.write_all_at(bytes, offset).map_err(|error| self.failed(error))
+    }
+
+    fn create(self: Box<Self>) -> Result<(), StoreError> {
+        let (path, leaf) = self.key.split();
+        let sync = || habits::sync_file(&self.file).map_err(|error| self.failed(error));
+        sync()?;
+        let folder = self.store.0.make_folder(path).map_err(|error| self.failed(error.source))?;
+        if folder.name_file(&self.file, leaf.as_bytes()).is_err() {
+            // Linking needs /proc, and may be forbidden. This also reports an object that exists.
+            let len = self.file.metadata().map_err(|error| self.failed(error))?.len();
+            let body = self.store.0.read_exactly(&self.key, self.file, 0..len)?;
+            return self.store.create_now(&self.key, &body);
+        }
+        // The count of links is part of the file, the name part of the folder.
+        sync()?;
+        folder.sync().map_err(|error| self.failed(error.source))
+    }
+}

@@ -1,0 +1,116 @@
+//! An object that is written piece by piece, and appears whole or not at all.
+//!
+//! A local directory takes the pieces as they come. Other stores get the whole object from memory, because a
+//! request must announce its length and may have to be repeated.
+
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Mutex, PoisonError};
+use std::{fmt, io};
+
+use crate::base::recycle;
+use crate::store::client::{Client, Pending};
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+
+/// A store's own place for an unfinished object. Dropping it leaves nothing behind.
+pub trait Spool: Send + Sync + fmt::Debug {
+    fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StoreError>;
+
+    /// Makes it an object, as [`crate::store::Store::create`] does.
+    fn create(self: Box<Self>) -> Result<(), StoreError>;
+}
+
+/// Any thread may write to a draft, and each byte is written once.
+#[derive(Debug)]
+pub struct Draft {
+    key: Key,
+    body: Body,
+    written_bytes: AtomicU64,
+}
+
+#[derive(Debug)]
+enum Body {
+    Spool(Box<dyn Spool>),
+    Memory(Mutex<Vec<u8>>),
+}
+
+impl Draft {
+    /// Begins the object `key`. If it must wait in memory, room for `expected_bytes` is set aside.
+    pub fn begin(client: &Client, key: Key, expected_bytes: usize) -> Self {
+        let spool = client.store().blocking().and_then(|store| store.spool_now(&key));
+        // Untouched memory costs nothing.
+        let body = spool.map_or_else(|| Body::Memory(Mutex::new(recycle::take(expected_bytes))), Body::Spool);
+        Self { key, body, written_bytes: AtomicU64::new(0) }
+    }
+
+    pub fn is_in_memory(&self) -> bool {
+        matches!(self.body, Body::Memory(_))
+    }
+
+    pub fn write_at(&self, offset: u64, bytes: &[u8]) -> Result<(), StoreError> {
+        match &self.body {
+            Body::Spool(spool) => spool.write_at(offset, bytes)?,
+            Body::Memory(body) => {
+                let (mut body, start) =
+                    (body.lock().unwrap_or_else(PoisonError::into_inner), offset as usize);
+                let len = body.len().max(start);
+                body.resize(len, 0);
+                let (inside, beyond) = bytes.split_at(bytes.len().min(len - start));
+                body[start..start + inside.len()].copy_from_slice(inside);
+                body.extend_from_slice(beyond);
+            }
+        }
+        self.written_bytes.fetch_add(bytes.len() as u64, Ordering::Relaxed);
+        Ok(())
+    }
+
+    /// Starts creating the object. Refuses unless all its `len` bytes were written: a thread may have failed.
+    pub fn create_in_background(self, client: &Client, len: u64) -> Result<Pending, StoreError> {
+        if self.written_bytes.into_inner() != len {
+            let (location, key) = (client.location(), self.key.to_string());
+            let source = io::Error::other("a part of it could not be written");
+            return Err(StoreError::Io { location, key, action: "write", source });
+        }
+        Ok(match self.body {
+            Body::Spool(spool) => client.on_a_thread(&self.key, len as usize, || spool.create()),
+            Body::Memory(body) => {
+                let body = body.into_inner().unwrap_or_else(PoisonError::into_inner);
+                client.create_in_background(self.key, recycle::into_bytes(body))
+            }
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::store::directory::DirectoryStore;
+    use crate::store::memory::MemoryStore;
+
+    #[test]
+    fn a_draft_appears_whole_or_not_at_all_and_replaces_nothing() {
+        let dir = tempfile::tempdir_in("/dev/shm").unwrap();
+        let local = Client::new(Arc::new(DirectoryStore::open(dir.path()).unwrap())).unwrap();
+        for (client, is_in_memory) in
+            [(local, false), (Client::new(Arc::new(MemoryStore::new())).unwrap(), true)]
+        {
+            let key = Key::new("packs/ab/one").unwrap();
+            let written = |parts: &[(u64, &[u8])]| {
+                let draft = Draft::begin(&client, key.clone(), 0);
+                assert_eq!(draft.is_in_memory(), is_in_memory);
+                parts.iter().for_each(|(offset, bytes)| draft.write_at(*offset, bytes).unwrap());
+                draft
+            };
+            assert!(written(&[(0, b"ab"), (4, b"ef")]).create_in_background(&client, 6).is_err());
+            let whole = written(&[(4, b"ef"), (0, b"ab"), (6, b"g"), (2, b"cd")]);
+            assert_eq!(client.list("").unwrap(), []);
+            assert_eq!(std::fs::read_dir(dir.path().join("tmp")).unwrap().count(), 0);
+            whole.create_in_background(&client, 7).unwrap().wait().unwrap();
+            let second = written(&[(0, b"x")]).create_in_background(&client, 1).unwrap().wait();
+            assert!(matches!(second, Err(StoreError::AlreadyExists { .. })), "{second:?}");
+            assert_eq!(client.get(&key).unwrap(), &b"abcdefg"[..]);
+        }
+    }
+}

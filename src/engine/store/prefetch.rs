@@ -1,0 +1,128 @@
+//! Reads that are started before they are needed, so that their round trips overlap.
+//!
+//! The next such read through the client takes the answer, and later ones ask the store again. An answer is
+//! older than it seems, so only a read that need not follow another may be started early. Even then the answer
+//! is dropped if it has waited too long, if the client has written what it covers, or if any request has failed:
+//! whoever misses an object must see the store as it is afterwards.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use bytes::Bytes;
+use tokio::runtime::Runtime;
+use tokio::task::JoinHandle;
+
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::store::{ObjectMeta, Store};
+
+/// Long enough to derive a key from a passphrase, but not to type one, or to run a hook.
+const AGE_MAX: Duration = Duration::from_secs(2);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Read {
+    /// An object of at most so many bytes.
+    Get(Key, u64),
+    Stat(Key),
+    List(String),
+}
+
+#[derive(Debug)]
+pub(super) enum Answer {
+    Body(Bytes),
+    Meta(ObjectMeta),
+    Listing(Vec<ObjectMeta>),
+}
+
+#[derive(Debug)]
+pub(super) struct Started {
+    read: Read,
+    since: Instant,
+    pub(super) task: JoinHandle<Result<Answer, StoreError>>,
+}
+
+impl Drop for Started {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+/// The reads that a client and its clones have started.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Prefetch(Arc<Mutex<Vec<Started>>>);
+
+impl Prefetch {
+    fn started(&self) -> MutexGuard<'_, Vec<Started>> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn start(&self, runtime: &Runtime, store: Arc<dyn Store>, read: Read) {
+        let asked = read.clone();
+        let task = runtime.spawn(async move {
+            Ok(match &asked {
+                Read::Get(key, max_bytes) => Answer::Body(store.get_bounded(key, *max_bytes).await?),
+                Read::Stat(key) => Answer::Meta(store.stat(key).await?),
+                Read::List(prefix) => Answer::Listing(store.list(prefix).await?),
+            })
+        });
+        let mut started = self.started();
+        started.retain(|other| other.read != read);
+        started.push(Started { read, since: Instant::now(), task });
+    }
+
+    pub(super) fn take(&self, read: &Read) -> Option<Started> {
+        let mut started = self.started();
+        started.retain(|one| one.since.elapsed() < AGE_MAX);
+        let at = started.iter().position(|one| one.read == *read)?;
+        Some(started.swap_remove(at))
+    }
+
+    /// Drops what a write or deletion of `key` makes untrue.
+    pub(super) fn outdate(&self, key: &Key) {
+        self.started().retain(|one| match &one.read {
+            Read::Get(other, _) | Read::Stat(other) => other != key,
+            Read::List(prefix) => !key.as_str().starts_with(prefix),
+        });
+    }
+
+    pub(super) fn clear(&self) {
+        self.started().clear();
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::store::client::Client;
+    use crate::store::memory::MemoryStore;
+    use crate::store::remote::wrap;
+    use crate::store::tuning::Tuning;
+
+    #[test]
+    fn an_early_answer_serves_once_and_never_after_a_write_or_a_miss_or_a_long_wait() {
+        let key = |text: &str| Key::new(text).unwrap();
+        let listed_after = |between: &dyn Fn(&Client, &Prefetch)| {
+            let store = MemoryStore::new();
+            let client = Client::new(wrap(Arc::new(store.clone()), &Tuning::default())).unwrap();
+            client.start(Read::List("a/".into()));
+            while !client.prefetch.started().iter().all(|one| one.task.is_finished()) {
+                std::thread::yield_now();
+            }
+            store.overwrite(&key("a/theirs"), "x");
+            between(&client, &client.prefetch);
+            client.list("a/").unwrap().len()
+        };
+        assert_eq!(listed_after(&|_, _| {}), 0);
+        assert_eq!(listed_after(&|client, _| client.create(&key("b/ours"), "x".into()).unwrap()), 0);
+        assert_eq!(listed_after(&|client, _| drop(client.list("a/"))), 1);
+        assert_eq!(listed_after(&|client, _| client.create(&key("a/ours"), "x".into()).unwrap()), 2);
+        assert_eq!(listed_after(&|client, _| client.put(&key("a/ours"), "x".into()).unwrap()), 2);
+        assert_eq!(
+            listed_after(&|client, _| client.create_in_background(key("a/o"), "x".into()).wait().unwrap()),
+            2
+        );
+        assert_eq!(listed_after(&|client, _| client.delete(&key("a/none")).unwrap()), 1);
+        assert_eq!(listed_after(&|client, _| drop(client.stat(&key("b/none")))), 1);
+        assert_eq!(listed_after(&|_, prefetch| prefetch.started()[0].since -= AGE_MAX), 1);
+    }
+}

@@ -1,0 +1,70 @@
+//! The memory of this machine and of this process.
+
+use std::fs;
+use std::path::Path;
+
+/// Where control groups are mounted.
+const GROUPS: &str = "/sys/fs/cgroup";
+
+/// What the process should use if nobody says otherwise: a quarter of the machine, for it runs beside other
+/// work, and three quarters of its control group, which also pays for the page cache and for child processes.
+pub fn fair_bytes() -> u64 {
+    let system = rustix::system::sysinfo();
+    // The field's type differs between architectures.
+    #[allow(clippy::unnecessary_cast)]
+    let machine_bytes = (system.totalram as u64).saturating_mul(system.mem_unit.into());
+    let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    (machine_bytes / 4).min(group_bytes(Path::new(GROUPS), &own) / 4 * 3)
+}
+
+/// The lowest limit of the groups `own`, as /proc/self/cgroup lists them, and of those above them.
+fn group_bytes(mounted: &Path, own: &str) -> u64 {
+    let mut lowest = u64::MAX;
+    for (controllers, group) in own.lines().filter_map(|line| line.split_once(':')?.1.split_once(':')) {
+        let files: &[&str] = match controllers {
+            "" => &["memory.max", "memory.high"],
+            "memory" => &["memory.limit_in_bytes"],
+            _ => continue,
+        };
+        for group in Path::new(group.trim_start_matches('/')).ancestors() {
+            let read =
+                |file: &&str| fs::read_to_string(mounted.join(controllers).join(group).join(file)).ok();
+            // Without a limit, the file says `max`.
+            lowest = files.iter().filter_map(|file| read(file)?.trim().parse().ok()).fold(lowest, u64::min);
+        }
+    }
+    lowest
+}
+
+/// The resident memory of this process, if the system reports it.
+pub fn resident_bytes() -> Option<u64> {
+    let pages: u64 = fs::read_to_string("/proc/self/statm").ok()?.split(' ').nth(1)?.parse().ok()?;
+    pages.checked_mul(rustix::param::page_size() as u64)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_lowest_limit_on_the_way_up_counts_in_both_versions_of_control_groups() {
+        let mounted = tempfile::tempdir().unwrap();
+        for (file, text) in [
+            ("a/memory.max", "500\n"),
+            ("a/b/memory.max", "max\n"),
+            ("a/b/memory.high", "700\n"),
+            ("c/memory.high", "400\n"),
+            ("memory/memory.limit_in_bytes", "900\n"),
+            ("memory/a/memory.limit_in_bytes", "300\n"),
+        ] {
+            let path = mounted.path().join(file);
+            fs::create_dir_all(path.parent().unwrap()).unwrap();
+            fs::write(path, text).unwrap();
+        }
+        let lowest = |own| group_bytes(mounted.path(), own);
+        assert_eq!([lowest("0::/a/b\n"), lowest("0::/c\n"), lowest("0::/\n")], [500, 400, u64::MAX]);
+        assert_eq!(lowest("5:cpu:/c\n4:memory:/a/b\n0::/\n"), 300);
+        // A container sees its own group at the top, whatever it is called outside.
+        assert_eq!(lowest("4:memory:/docker/0123\n"), 900);
+    }
+}

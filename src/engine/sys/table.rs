@@ -1,0 +1,235 @@
+//! A vector of plain rows that moves to the disk when it outgrows its share of memory.
+//!
+//! A restore's plan has rows for every file, so no fixed amount of memory holds every plan. A large table is
+//! a mapped file without a name: its pages belong to the page cache, which the kernel writes out when memory is
+//! short. A thread hands the pages back whenever the process nears its budget. Without room for such a file,
+//! the table stays in memory.
+
+use std::fs::File;
+use std::io;
+use std::ops::{Deref, DerefMut};
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::time::Duration;
+use std::{fmt, ptr, slice, thread};
+
+use memmap2::{MmapRaw, UncheckedAdvice};
+use rustix::fs::FallocateFlags;
+
+use crate::base::budget::Budget;
+use crate::sys::file::create_private_dir;
+use crate::sys::memory;
+use crate::sys::target::Target;
+
+/// How often the resident memory is looked at. A pass over a table maps several megabytes in this time.
+const LOOK: Duration = Duration::from_millis(2);
+/// Mappings are aligned to pages, which have at least this size.
+const PAGE_MIN_BYTES: usize = 4096;
+
+static DIRECTORY: OnceLock<PathBuf> = OnceLock::new();
+/// The mappings of all tables on the disk; `None` while no thread watches them.
+static WATCHED: Mutex<Option<Vec<Weak<MmapRaw>>>> = Mutex::new(None);
+
+/// Lets large tables move into `directory`, where they leave no trace. Only the first call counts.
+pub fn allow_in(directory: PathBuf) {
+    let _ = DIRECTORY.set(directory);
+}
+
+pub struct Table<T: Copy> {
+    /// The rows, unless they are in `file`.
+    memory: Vec<T>,
+    file: Option<Mapping>,
+}
+
+struct Mapping {
+    file: File,
+    map: Arc<MmapRaw>,
+    /// Rows that are initialised, from the start of `map`.
+    len: usize,
+}
+
+impl<T: Copy> Table<T> {
+    pub fn push(&mut self, row: T) {
+        self.extend_from_slice(&[row]);
+    }
+
+    pub fn extend_from_slice(&mut self, rows: &[T]) {
+        let (len, capacity) = (self.len() + rows.len(), self.capacity());
+        if len > capacity {
+            let capacity = len.max(capacity * 2);
+            let is_large = capacity * size_of::<T>() > Budget::of_process().table_bytes();
+            self.grow(capacity, DIRECTORY.get().filter(|_| is_large));
+        }
+        let Some(mapping) = &mut self.file else { return self.memory.extend_from_slice(rows) };
+        // SAFETY: the mapping has room for `len` rows and is aligned for them. `rows` cannot lie in it, because
+        // the table is borrowed mutably.
+        unsafe {
+            let end = mapping.map.as_mut_ptr().cast::<T>().add(mapping.len);
+            ptr::copy_nonoverlapping(rows.as_ptr(), end, rows.len());
+        }
+        mapping.len = len;
+    }
+
+    pub fn truncate(&mut self, len: usize) {
+        match &mut self.file {
+            Some(mapping) => mapping.len = mapping.len.min(len),
+            None => self.memory.truncate(len),
+        }
+    }
+
+    fn capacity(&self) -> usize {
+        self.file.as_ref().map_or(self.memory.capacity(), |mapping| mapping.map.len() / size_of::<T>())
+    }
+
+    /// Makes room for `capacity` rows: in its file, or in a new one in `directory`, or else in memory.
+    fn grow(&mut self, capacity: usize, directory: Option<&PathBuf>) {
+        const { assert!(size_of::<T>() > 0 && align_of::<T>() <= PAGE_MIN_BYTES) };
+        let bytes = capacity * size_of::<T>();
+        if let Some(mapping) = &mut self.file {
+            match map(&mapping.file, bytes) {
+                Ok(longer) => return mapping.map = longer,
+                Err(_) => (self.memory, self.file) = (self.to_vec(), None),
+            }
+        } else if let Some(file) = directory.and_then(create)
+            && let Ok(map) = map(&file, bytes)
+        {
+            self.file = Some(Mapping { file, map, len: 0 });
+            let rows = std::mem::take(&mut self.memory);
+            return self.extend_from_slice(&rows);
+        }
+        self.memory.reserve_exact(capacity - self.memory.len());
+    }
+}
+
+fn create(directory: &PathBuf) -> Option<File> {
+    create_private_dir(directory).ok()?;
+    Target::open(directory).ok()?.root().create_nameless()
+}
+
+/// Maps `bytes` of `file`. Allocates them first: writing to a mapped hole on a full disk ends the process.
+fn map(file: &File, bytes: usize) -> io::Result<Arc<MmapRaw>> {
+    rustix::fs::fallocate(file, FallocateFlags::empty(), 0, bytes as u64)?;
+    let map = Arc::new(MmapRaw::map_raw(file)?);
+    let mut watched = watched();
+    // Without the thread, the pages stay until the kernel needs them.
+    if watched.is_some() || thread::Builder::new().name("tables".into()).spawn(watch).is_ok() {
+        watched.get_or_insert_default().push(Arc::downgrade(&map));
+    }
+    Ok(map)
+}
+
+fn watched() -> MutexGuard<'static, Option<Vec<Weak<MmapRaw>>>> {
+    WATCHED.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// Hands the pages of all tables back while memory is short; ends with the last table.
+fn watch() {
+    loop {
+        thread::sleep(LOOK);
+        let mut watched = watched();
+        let maps: Vec<Arc<MmapRaw>> = watched.iter().flatten().filter_map(Weak::upgrade).collect();
+        if maps.is_empty() {
+            return *watched = None;
+        }
+        drop(watched);
+        if memory::resident_bytes().is_some_and(|bytes| bytes > Budget::of_process().limit_bytes() / 2) {
+            maps.iter().for_each(|map| release(map));
+        }
+    }
+}
+
+fn release(map: &MmapRaw) {
+    // SAFETY: the mapping is shared, so the file keeps what was written, and the next access finds it again.
+    let _ = unsafe { map.unchecked_advise(UncheckedAdvice::DontNeed) };
+}
+
+impl<T: Copy> Default for Table<T> {
+    fn default() -> Self {
+        Self { memory: Vec::new(), file: None }
+    }
+}
+
+impl<T: Copy> Extend<T> for Table<T> {
+    fn extend<I: IntoIterator<Item = T>>(&mut self, rows: I) {
+        rows.into_iter().for_each(|row| self.push(row));
+    }
+}
+
+impl<T: Copy> Deref for Table<T> {
+    type Target = [T];
+
+    fn deref(&self) -> &[T] {
+        let Some(mapping) = &self.file else { return &self.memory };
+        // SAFETY: the first `len` rows were written by this table, and the file has no name or other handle
+        // through which they could change.
+        unsafe { slice::from_raw_parts(mapping.map.as_ptr().cast(), mapping.len) }
+    }
+}
+
+impl<T: Copy> DerefMut for Table<T> {
+    fn deref_mut(&mut self) -> &mut [T] {
+        let Some(mapping) = &self.file else { return &mut self.memory };
+        // SAFETY: as for `deref`; the table is borrowed mutably.
+        unsafe { slice::from_raw_parts_mut(mapping.map.as_mut_ptr().cast(), mapping.len) }
+    }
+}
+
+impl<T: Copy> fmt::Debug for Table<T> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "Table({} rows)", self.len())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+
+    proptest! {
+        #[test]
+        fn a_table_holds_what_a_vector_would_wherever_it_is(
+            steps in prop::collection::vec((0..6u8, 0..3000usize), 1..30),
+        ) {
+            let directory = tempfile::tempdir_in("/dev/shm").unwrap();
+            let (mut table, mut model) = (Table::default(), Vec::new());
+            for (step, count) in steps {
+                match step {
+                    0 => {
+                        table.grow(table.capacity() + count + 1, Some(&directory.path().to_owned()));
+                        prop_assert!(table.file.is_some() && table.memory.capacity() == 0);
+                    }
+                    1 => table.file.iter().for_each(|mapping| release(&mapping.map)),
+                    2 => {
+                        table.truncate(count);
+                        model.truncate(count);
+                    }
+                    3 => {
+                        table.reverse();
+                        model.reverse();
+                    }
+                    _ => {
+                        let rows: Vec<(u8, u64)> = (0..count).map(|n| (step, (n * count) as u64)).collect();
+                        table.extend_from_slice(&rows);
+                        model.extend(rows);
+                    }
+                }
+                prop_assert!(table[..] == model[..]);
+            }
+            prop_assert_eq!(std::fs::read_dir(directory.path()).unwrap().count(), 0);
+        }
+    }
+
+    #[test]
+    fn a_table_without_room_on_the_disk_is_in_memory() {
+        let mut table = Table::default();
+        table.extend(0..100u32);
+        table.grow(1000, Some(&"/proc/nowhere".into()));
+        assert!(table.file.is_none());
+        table.grow(2000, Some(&"/dev/shm".into()));
+        // A file that can no longer be allocated, as on a full disk.
+        table.file.as_mut().unwrap().file = File::open("/dev/null").unwrap();
+        table.extend(100..5000);
+        assert!(table.file.is_none() && table.iter().copied().eq(0..5000));
+    }
+}
