@@ -25,7 +25,7 @@ use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind};
 use crate::sys::clock::SystemClock;
-use crate::sys::process;
+use crate::sys::parallel;
 use crate::text::{escape, format};
 
 /// Maximum number of unreadable directories reported by name.
@@ -54,7 +54,7 @@ impl<'a> Opened<'a> {
             repository: &self.indexed,
             monitor: &self.progress,
             interrupt: self.context.interrupt()?,
-            threads: process::cpus(),
+            threads: parallel::workers(0),
         })
     }
 

@@ -22,7 +22,7 @@ use crate::repo::choose::name::SnapshotName;
 use crate::repo::snapshot::Snapshot;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::read_text;
-use crate::sys::process;
+use crate::sys::parallel;
 use crate::system::capture::{Captured, Options, capture};
 use crate::system::model::{FILE_NAME, SystemState};
 use crate::text::escape;
@@ -119,7 +119,7 @@ fn of_snapshot(
         repository: &indexed,
         monitor: &progress,
         interrupt: context.interrupt()?,
-        threads: process::cpus(),
+        threads: parallel::workers(0),
     };
     let snapshot = choosing::choose(context, &reading, name, filter)?;
     let state = read(&reading, &snapshot);

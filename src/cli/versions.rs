@@ -13,7 +13,7 @@ use crate::repo::open::Repository;
 use crate::repo::snapshot;
 use crate::repo::visible::Visibility;
 use crate::sys::clock::SystemClock;
-use crate::sys::process;
+use crate::sys::parallel;
 
 /// Brings back the better versions of incomplete snapshots, forgets the needless ones, and says so.
 pub fn settle(context: &Context, repository: &Repository, is_dry_run: bool) -> Result<(), Failure> {
@@ -25,7 +25,8 @@ pub fn settle(context: &Context, repository: &Repository, is_dry_run: bool) -> R
         return Ok(());
     }
     let indexed = repository.clone().load_index()?;
-    let (monitor, interrupt, threads) = (&context.output.progress(), context.interrupt()?, process::cpus());
+    let (monitor, interrupt, threads) =
+        (&context.output.progress(), context.interrupt()?, parallel::workers(0));
     let reading = Reading { repository: &indexed, monitor, interrupt, threads };
     let remaking = remake::Context::of(&reading, &SystemClock);
     let mut salvager = Salvager::new(&reading, &valid, &remaking);

@@ -18,6 +18,7 @@ use crate::restore::owners::Resolver;
 use crate::restore::trust::Withheld;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::file::atomic_write;
+use crate::sys::parallel;
 use crate::sys::process;
 
 /// The inputs for a recovery without Lifeboat.
@@ -63,7 +64,8 @@ pub fn rehearse(
             owners: Resolver::new(&OwnerPolicy { mode: OwnerMode::Numeric, ..OwnerPolicy::default() }),
         };
         let (monitor, interrupt) = (context.monitor, context.interrupt);
-        let reading = Reading { repository: context.indexed, monitor, interrupt, threads: process::cpus() };
+        let reading =
+            Reading { repository: context.indexed, monitor, interrupt, threads: parallel::workers(0) };
         let begun = Instant::now();
         note(&part, compare(&reading, &part)?, &mut rehearsal);
         rehearsal.compare_seconds = begun.elapsed().as_secs_f64();

@@ -22,6 +22,7 @@ use crate::restore::options::literal_pattern;
 use crate::restore::owners::Resolver;
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::sys::error::show_path;
+use crate::sys::parallel;
 use crate::sys::process;
 use crate::system::database::task::{Cause, DumpTask, Task};
 use crate::text::format::counted;
@@ -87,7 +88,7 @@ pub fn examine(
         withheld: context.safeguards.trust_files(context.indexed, &snapshot, files).withheld(),
     };
     let (monitor, interrupt) = (context.monitor, context.interrupt);
-    let reading = Reading { repository: context.indexed, monitor, interrupt, threads: process::cpus() };
+    let reading = Reading { repository: context.indexed, monitor, interrupt, threads: parallel::workers(0) };
     let compared = compare(&reading, &part)?;
     if let Some(why) = record.and_then(|record| record.why.as_deref()) {
         let verdict = if compared.different.count > 0 { Verdict::Damage } else { Verdict::Partial };

@@ -37,7 +37,7 @@ fn a_wide_directory_is_saved_and_restored_alike_with_little_memory_and_with_much
     let source = world.path("source");
     make_wide(&source);
     back_up(&world, &LEAST);
-    assert!(world.objects("index").len() > 1, "the chunks were not published on the way");
+    assert!(world.objects("packs").len() > 2, "so many chunks must not wait in one pack");
     // The same trees, cut at the same places: only the directories above the source may be new.
     assert!(back_up(&world, &["--force"])["new_bytes"].as_u64().unwrap() < 2000);
     assert_eq!(world.restore(&source, "out", &LEAST).status, Some(0));

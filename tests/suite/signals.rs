@@ -100,6 +100,8 @@ fn a_server_that_never_answers_keeps_no_command_from_ending() {
                 connection.is_some()
             });
             let run = end(child, signal, words[0]);
+            // Its other connections must not be taken for those of the next command.
+            while silent.accept().is_ok() {}
             // What has nothing to clear up leaves it to the system, which a shell reports as 130 for SIGINT.
             assert!(
                 run.status == Some(130) || signal == Signal::INT && run.status.is_none(),

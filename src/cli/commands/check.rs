@@ -29,7 +29,7 @@ use crate::store::replicas::compare::Comparison;
 use crate::store::replicas::compare::Depth;
 use crate::store::replicas::status::ReplicaState;
 use crate::sys::clock::SystemClock;
-use crate::sys::process;
+use crate::sys::parallel;
 use crate::text::escape;
 
 /// Look for damage in the repository
@@ -268,7 +268,7 @@ fn examine(
         repository: indexed,
         monitor: &progress,
         interrupt: context.interrupt()?,
-        threads: process::cpus(),
+        threads: parallel::workers(0),
         now: SystemClock.now(),
         is_past: context.global.as_of.is_some(),
     };

@@ -26,7 +26,7 @@ use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::wal;
 use crate::sys::clock::SystemClock;
-use crate::sys::process;
+use crate::sys::parallel;
 use crate::text::{escape, format};
 
 /// Maximum number of lost paths printed per snapshot.
@@ -132,7 +132,8 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     let notes_of = source.clone();
     let indexed = source.load_index()?;
     let progress = context.output.progress();
-    let reading = Reading { repository: &indexed, monitor: &progress, interrupt, threads: process::cpus() };
+    let reading =
+        Reading { repository: &indexed, monitor: &progress, interrupt, threads: parallel::workers(0) };
     let remaking = remake::Context::of(&reading, &SystemClock);
     let client = target.client().clone();
     let mut copier = Copier::new(&reading, &all, target.clone(), &remaking)?;

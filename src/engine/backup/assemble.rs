@@ -10,8 +10,9 @@ mod rescans;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
-use crossbeam_channel::{Receiver, Sender};
+use crossbeam_channel::{Receiver, RecvTimeoutError, Sender};
 
 use crate::backup::assemble::files::Files;
 use crate::backup::assemble::rescans::Rescans;
@@ -37,6 +38,9 @@ use crate::sys::error::{SysError, show_path};
 use crate::sys::habits::times::{are_fixed, is_settled};
 use crate::sys::stat::FileKind;
 use crate::text::format;
+
+/// The longest wait for a worker between two checks of the interrupt.
+const LOOK: Duration = Duration::from_millis(100);
 
 /// Start of the reason given for a directory whose disk may be missing.
 const EMPTIED: &str = "it is empty and";
@@ -400,14 +404,24 @@ impl<'c> Assembler<'_, '_, 'c> {
 
     /// Encodes the finished entries of a large directory from time to time.
     fn encode_finished(&mut self, number: u64) -> Result<(), BackupError> {
-        let Some(node) = self.nodes.get_mut(&number).filter(|node| node.slots.is_due()) else {
-            return Ok(());
-        };
-        let encoded = node.slots.encode_finished();
-        encoded.map_err(|source| BackupError::Tree { path: show_path(&node.path), source })?;
-        self.context.catalogue.inspect(|old| old.release());
-        // A file that waits in the batch would hold up all entries after it.
-        self.send_batch()
+        while let Some(node) = self.nodes.get_mut(&number).filter(|node| node.slots.is_due()) {
+            let encoded = node.slots.encode_finished();
+            encoded.map_err(|source| BackupError::Tree { path: show_path(&node.path), source })?;
+            let is_congested = node.slots.is_congested();
+            // A file that waits in the batch would hold up all entries after it.
+            self.send_batch()?;
+            if !is_congested {
+                self.context.catalogue.inspect(|old| old.release());
+                break;
+            }
+            match self.context.done.recv_timeout(LOOK) {
+                Ok(done) => self.take(done)?,
+                Err(RecvTimeoutError::Timeout) => {}
+                Err(RecvTimeoutError::Disconnected) => return Err(BackupError::Worker),
+            }
+            self.check()?;
+        }
+        Ok(())
     }
 
     fn worker_error(&self) -> BackupError {
@@ -465,7 +479,7 @@ impl<'c> Assembler<'_, '_, 'c> {
         let slots = std::mem::take(&mut node.slots);
         let left_out = std::mem::take(&mut node.left_out);
         let job = TreeJob { node: number, path: node.path.clone(), slots, left_out };
-        self.context.jobs.send(Job::Tree(job)).map_err(|_| self.worker_error())
+        self.context.jobs.send(Job::Tree(Box::new(job))).map_err(|_| self.worker_error())
     }
 
     /// Records a directory in its parent, once the directory's tree has been stored.

@@ -128,7 +128,7 @@ impl Feeder<'_, '_> {
             Slots::of(entries.into_iter().map(|entry| slot(entry, self.context.clock.now())).collect());
         // The real `/` also has entries that are not in this tree.
         let left_out = if path == b"/" { LeftOut::everything() } else { LeftOut::default() };
-        self.send(Job::Tree(TreeJob { node: 0, path: path.to_vec(), slots, left_out }))?;
+        self.send(Job::Tree(Box::new(TreeJob { node: 0, path: path.to_vec(), slots, left_out })))?;
         match self.receive()? {
             Done::Tree(encoded) => Ok(encoded.chunks),
             Done::Failed(error) => Err(error),

@@ -1,7 +1,5 @@
 //! The assembler's records of directories and linked files in progress.
 
-use std::sync::Arc;
-
 use crate::backup::pieces::Slot;
 use crate::backup::read::FileRead;
 use crate::backup::trees::Slots;
@@ -43,5 +41,6 @@ pub struct Frame<'c> {
 pub enum Linked {
     /// The file is being read through one link; these other links wait for the result.
     Waiting(Vec<(FileJob, Stat)>),
-    Read(Arc<FileRead>),
+    /// The file was read, and so many of its links have not been met yet.
+    Read(Box<FileRead>, usize),
 }

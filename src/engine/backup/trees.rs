@@ -59,6 +59,7 @@ struct Lines {
     tree_bytes: u64,
     unread: Vec<Vec<u8>>,
     faults: Vec<(Vec<u8>, String)>,
+    last_name: Vec<u8>,
     scratch: Vec<u8>,
 }
 
@@ -86,6 +87,11 @@ impl<'c> Slots<'c> {
     /// True every few thousand entries, when it is time for [`Slots::encode_finished`].
     pub fn is_due(&self) -> bool {
         !self.is_unsorted && self.count() > 0 && self.count().is_multiple_of(ENCODE_EVERY)
+    }
+
+    /// True if so many entries wait behind a pending one that no more should be added.
+    pub fn is_congested(&self) -> bool {
+        self.open.len() >= 8 * ENCODE_EVERY
     }
 
     /// Encodes the entries before the first pending one. They can no longer be looked at.
@@ -127,8 +133,16 @@ impl Lines {
             }
             EntryState::Pending | EntryState::Gone => return Ok(()),
         };
+        if self.last_name >= slot.name {
+            // A reader would refuse the whole directory.
+            return Err(TreeError::Value {
+                line: self.record.count() + 1,
+                what: "names are not in ascending order",
+            });
+        }
         self.tree_bytes += line.len() as u64;
         self.record.push(&slot.name, &slot.key, line, slot.trusted);
+        self.last_name = slot.name;
         Ok(())
     }
 }

@@ -55,7 +55,7 @@ pub enum Job<'c> {
     Batch(Vec<FileJob>),
     Piece(Piece),
     /// A directory whose entries are all finished.
-    Tree(TreeJob<'c>),
+    Tree(Box<TreeJob<'c>>),
 }
 
 pub enum Done {
@@ -116,7 +116,7 @@ pub fn work(
                         answer(Done::File(slot, Ok(read)));
                     }
                 }
-                Job::Tree(tree) => answer(Done::Tree(encode_tree(tree, &mut writer)?)),
+                Job::Tree(tree) => answer(Done::Tree(encode_tree(*tree, &mut writer)?)),
             }
         }
         writer.flush()

@@ -1,14 +1,14 @@
 //! How much memory the process may use, and the share of each part that grows with the data.
 //!
 //! Whatever buffers, caches or collects asks here, so that one limit holds for all of them together. The
-//! shares of a backup add up to the limit, and so do those of a restore. Each also has a maximum, beyond which
+//! shares of a backup stay within a limit of 128 MiB or more, and so do those of a restore. Each also has a maximum, beyond which
 //! more memory gains nothing. Less memory costs requests and time, never correctness.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use crate::base::limits;
 
-/// The smallest limit that can be kept; lower ones count as this.
+/// Lower limits count as this. Two workers alone may take more than it leaves them.
 const LIMIT_MIN_BYTES: u64 = 64 << 20;
 /// The program's code, its stacks and its small allocations.
 const PROGRAM_BYTES: u64 = 40 << 20;

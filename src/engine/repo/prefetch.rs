@@ -1,7 +1,8 @@
 //! Which reads of opening a repository need not wait for each other, or for the key.
 //!
-//! A backup must list the packs after it has read the epoch record, and a census must list the snapshots after
-//! the records. Neither is asked for early.
+//! A backup must list the packs after it has read the epoch record, so it asks for neither early. A restore
+//! lists records and snapshots at once. That is enough to choose a snapshot, but a census would take a deletion
+//! between the two for a loss: no command that takes one may open with [`Purpose::Restore`].
 
 use std::path::Path;
 

@@ -382,17 +382,25 @@ impl IndexedRepository {
         fail: impl Fn(ReadError) -> E,
         mut take: impl FnMut(ChunkId) -> Result<(), E>,
     ) -> Result<(), E> {
-        if !list.indirect {
-            return list.ids.iter().try_for_each(|id| take(*id));
-        }
+        self.id_parts(list).try_for_each(|ids| ids.map_err(&fail)?.into_iter().try_for_each(&mut take))
+    }
+
+    /// The ids of `list`, those of one chunk of an indirect list at a time.
+    pub fn id_parts<'s>(
+        &'s self,
+        list: &'s ChunkList,
+    ) -> impl Iterator<Item = Result<Vec<ChunkId>, ReadError>> {
         let mut rest: Vec<u8> = Vec::new();
-        for id in &list.ids {
-            rest.extend_from_slice(&self.read_chunk(ChunkKind::Meta, id).map_err(&fail)?);
-            let (ids, tail) = rest.as_chunks::<32>();
-            ids.iter().try_for_each(|id| take(ChunkId(*id)))?;
-            rest = tail.to_vec();
-        }
-        if rest.is_empty() { Ok(()) } else { Err(fail(ReadError::Limit("a chunk list is truncated"))) }
+        (0..if list.indirect { list.ids.len() } else { 1 }).map(move |at| {
+            if !list.indirect {
+                return Ok(list.ids.clone());
+            }
+            rest.extend_from_slice(&self.read_chunk(ChunkKind::Meta, &list.ids[at])?);
+            let ids: Vec<ChunkId> = rest.as_chunks::<32>().0.iter().map(|id| ChunkId(*id)).collect();
+            rest.drain(..ids.len() * 32);
+            let is_cut = at + 1 == list.ids.len() && !rest.is_empty();
+            if is_cut { Err(ReadError::Limit("a chunk list is truncated")) } else { Ok(ids) }
+        })
     }
 
     /// The ids in `list`; an indirect list is read and expanded.

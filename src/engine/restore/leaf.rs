@@ -265,15 +265,14 @@ impl Walk<'_> {
 
     /// Returns the bytes placed, or a description of the damage.
     fn try_place(&mut self, item: u32, entry: &Entry) -> Result<Result<u64, SourceError>, RestoreError> {
-        let ids = match self.source.resolve(&entry.chunks) {
-            Ok(ids) => ids,
-            Err(error) if error.kind == ErrorKind::Damage => return Ok(Err(error)),
-            Err(error) => return Err(error.into()),
-        };
         let mut content_at = 0u64;
-        for id in ids {
-            match self.place(item, id, content_at) {
-                Ok(len) => content_at = content_at.saturating_add(u64::from(len)),
+        for ids in self.source.resolve_parts(&entry.chunks) {
+            let placed = ids.map_err(RestoreError::Source).and_then(|ids| {
+                let place = |at: u64, id| Ok(at.saturating_add(u64::from(self.place(item, id, at)?)));
+                ids.into_iter().try_fold(content_at, place)
+            });
+            match placed {
+                Ok(end) => content_at = end,
                 Err(RestoreError::Source(error)) if error.kind == ErrorKind::Damage => return Ok(Err(error)),
                 Err(error) => return Err(error),
             }

@@ -14,7 +14,7 @@ use crate::pack::reader::chunk_id;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{ChunkList, Decoder, Entry, LeftOut};
-use crate::restore::source::{Origin, PackRef, Source, SourceError, TakeEntry};
+use crate::restore::source::{Origin, PackRef, Parts, Source, SourceError, TakeEntry};
 use crate::store::archive::{WarmUp, Warmth};
 use crate::store::error::StoreError;
 
@@ -68,6 +68,10 @@ impl Source for RepositorySource<'_> {
 
     fn resolve(&self, list: &ChunkList) -> Result<Vec<ChunkId>, SourceError> {
         Ok(self.repository.resolve(list)?)
+    }
+
+    fn resolve_parts<'s>(&'s self, list: &'s ChunkList) -> Parts<'s> {
+        Box::new(self.repository.id_parts(list).map(|ids| Ok(ids?)))
     }
 
     fn locate(&self, id: &ChunkId) -> Result<Location, SourceError> {

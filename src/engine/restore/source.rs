@@ -38,6 +38,7 @@ pub struct PackRef {
 }
 
 pub type TakeEntry<'a> = dyn FnMut(Entry) -> Result<(), SourceError> + 'a;
+pub type Parts<'a> = Box<dyn Iterator<Item = Result<Vec<ChunkId>, SourceError>> + 'a>;
 
 pub trait Source: Sync {
     fn repository_id(&self) -> String;
@@ -53,6 +54,10 @@ pub trait Source: Sync {
     fn release_trees(&self) {}
     /// The chunk ids of `list`, with any indirection resolved.
     fn resolve(&self, list: &ChunkList) -> Result<Vec<ChunkId>, SourceError>;
+    /// Like [`Source::resolve`], for a part of the list at a time: that of a large disk fills hundreds of megabytes.
+    fn resolve_parts<'s>(&'s self, list: &'s ChunkList) -> Parts<'s> {
+        Box::new(std::iter::once(self.resolve(list)))
+    }
     fn locate(&self, id: &ChunkId) -> Result<Location, SourceError>;
     /// Fetches and decrypts one range of a data pack's plaintext.
     fn read_plain(&self, pack: &PackRef, plain: Range<u64>) -> Result<Vec<u8>, SourceError>;

@@ -378,6 +378,10 @@ impl RecordBuilder {
         self.count += 1;
     }
 
+    pub fn count(&self) -> usize {
+        self.count as usize
+    }
+
     /// The lines of the entries so far.
     pub fn lines(&self) -> impl Iterator<Item = &[u8]> {
         EntryRecords(&self.entries).map(|entry| entry.stored)

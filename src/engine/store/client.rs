@@ -152,10 +152,10 @@ impl Client {
     /// The outcome of `read`, if it was started early.
     fn prefetched(&self, read: impl FnOnce() -> Read) -> Option<Result<Answer, StoreError>> {
         self.executor.as_ref()?;
-        let mut started = self.prefetch.take(&read())?;
+        let started = self.prefetch.take(&read())?;
         Some(self.finish(Box::pin(async {
-            // The task is cancelled only when it is dropped, so an error is a panic.
-            (&mut started.task).await.unwrap_or_else(|error| panic::resume_unwind(error.into_panic()))
+            // The task is cancelled only with the runtime, which this client keeps, so an error is a panic.
+            started.task.await.unwrap_or_else(|error| panic::resume_unwind(error.into_panic()))
         })))
     }
 

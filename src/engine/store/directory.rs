@@ -396,8 +396,6 @@ impl BlockingStore for DirectoryStore {
             }
         }
         found.sort_unstable_by(|a, b| a.key.cmp(&b.key));
-        // A directory that changes while it is read may list a name twice.
-        found.dedup_by(|a, b| a.key == b.key);
         Ok(found)
     }
 

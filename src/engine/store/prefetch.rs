@@ -34,17 +34,12 @@ pub(super) enum Answer {
     Listing(Vec<ObjectMeta>),
 }
 
+/// Dropping it lets the request run to its end, for it may be renewing the credentials of all.
 #[derive(Debug)]
 pub(super) struct Started {
     read: Read,
     since: Instant,
     pub(super) task: JoinHandle<Result<Answer, StoreError>>,
-}
-
-impl Drop for Started {
-    fn drop(&mut self) {
-        self.task.abort();
-    }
 }
 
 /// The reads that a client and its clones have started.

@@ -268,6 +268,8 @@ pub fn scan(dir: &DirHandle) -> SysResult<Listing> {
         }
     }
     listing.entries.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+    // A directory that changes while it is read may list a name twice.
+    listing.entries.dedup_by(|a, b| a.name == b.name);
     listing.errors.sort_unstable_by(|a, b| a.name.cmp(&b.name));
     Ok(listing)
 }

@@ -8,7 +8,7 @@
 use std::fs::File;
 use std::io;
 use std::ops::{Deref, DerefMut};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
 use std::time::Duration;
 use std::{fmt, ptr, slice, thread};
@@ -23,6 +23,8 @@ use crate::sys::target::Target;
 
 /// How often the resident memory is looked at. A pass over a table maps several megabytes in this time.
 const LOOK: Duration = Duration::from_millis(2);
+/// Free space that a table needs, as a multiple of its size.
+const ROOM: u64 = 8;
 /// Mappings are aligned to pages, which have at least this size.
 const PAGE_MIN_BYTES: usize = 4096;
 
@@ -58,7 +60,7 @@ impl<T: Copy> Table<T> {
         if len > capacity {
             let capacity = len.max(capacity * 2);
             let is_large = capacity * size_of::<T>() > Budget::of_process().table_bytes();
-            self.grow(capacity, DIRECTORY.get().filter(|_| is_large));
+            self.grow(capacity, DIRECTORY.get().filter(|_| is_large).map(PathBuf::as_path));
         }
         let Some(mapping) = &mut self.file else { return self.memory.extend_from_slice(rows) };
         // SAFETY: the mapping has room for `len` rows and is aligned for them. `rows` cannot lie in it, because
@@ -82,7 +84,7 @@ impl<T: Copy> Table<T> {
     }
 
     /// Makes room for `capacity` rows: in its file, or in a new one in `directory`, or else in memory.
-    fn grow(&mut self, capacity: usize, directory: Option<&PathBuf>) {
+    fn grow(&mut self, capacity: usize, directory: Option<&Path>) {
         const { assert!(size_of::<T>() > 0 && align_of::<T>() <= PAGE_MIN_BYTES) };
         let bytes = capacity * size_of::<T>();
         if let Some(mapping) = &mut self.file {
@@ -101,13 +103,18 @@ impl<T: Copy> Table<T> {
     }
 }
 
-fn create(directory: &PathBuf) -> Option<File> {
+fn create(directory: &Path) -> Option<File> {
     create_private_dir(directory).ok()?;
     Target::open(directory).ok()?.root().create_nameless()
 }
 
-/// Maps `bytes` of `file`. Allocates them first: writing to a mapped hole on a full disk ends the process.
+/// Maps `bytes` of `file`. Writing to a mapping on a full disk ends the process, so they are allocated first.
+/// That promises nothing where blocks are copied on write, so much more must be free.
 fn map(file: &File, bytes: usize) -> io::Result<Arc<MmapRaw>> {
+    let space = rustix::fs::fstatvfs(file)?;
+    if space.f_bavail.saturating_mul(space.f_frsize) / ROOM < bytes as u64 {
+        return Err(io::ErrorKind::StorageFull.into());
+    }
     rustix::fs::fallocate(file, FallocateFlags::empty(), 0, bytes as u64)?;
     let map = Arc::new(MmapRaw::map_raw(file)?);
     let mut watched = watched();
@@ -196,7 +203,7 @@ mod tests {
             for (step, count) in steps {
                 match step {
                     0 => {
-                        table.grow(table.capacity() + count + 1, Some(&directory.path().to_owned()));
+                        table.grow(table.capacity() + count + 1, Some(directory.path()));
                         prop_assert!(table.file.is_some() && table.memory.capacity() == 0);
                     }
                     1 => table.file.iter().for_each(|mapping| release(&mapping.map)),
@@ -224,9 +231,10 @@ mod tests {
     fn a_table_without_room_on_the_disk_is_in_memory() {
         let mut table = Table::default();
         table.extend(0..100u32);
-        table.grow(1000, Some(&"/proc/nowhere".into()));
+        table.grow(1000, Some(Path::new("/proc/nowhere")));
         assert!(table.file.is_none());
-        table.grow(2000, Some(&"/dev/shm".into()));
+        let directory = tempfile::tempdir_in("/dev/shm").unwrap();
+        table.grow(2000, Some(directory.path()));
         // A file that can no longer be allocated, as on a full disk.
         table.file.as_mut().unwrap().file = File::open("/dev/null").unwrap();
         table.extend(100..5000);

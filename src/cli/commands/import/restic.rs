@@ -27,6 +27,7 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::{absolute, read_bounded, read_text};
+use crate::sys::parallel;
 use crate::sys::process;
 use crate::text::{escape, format};
 
@@ -122,7 +123,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let listing = Listing::read(&files)?;
     let chosen = choose(args, &listing)?;
     let progress = context.output.progress();
-    let remaking = remake::Context { monitor: &progress, clock: &SystemClock, threads: process::cpus() };
+    let remaking = remake::Context { monitor: &progress, clock: &SystemClock, threads: parallel::workers(0) };
     let client = target.client().clone();
     let mut importer = Importer::new(&files, &listing.snapshots, target.clone(), &remaking, interrupt)?;
     importer.heals = !args.dry_run && has_losses(&importer, &target)?;

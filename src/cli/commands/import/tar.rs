@@ -17,7 +17,7 @@ use crate::remake;
 use crate::remake::import::tar::{Archive, import};
 use crate::sys::clock::SystemClock;
 use crate::sys::dialogue::PatientStdin;
-use crate::sys::process;
+use crate::sys::parallel;
 use crate::text::{escape, format};
 
 /// Make a snapshot of a tar archive
@@ -73,7 +73,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let interrupt = context.interrupt()?;
     let target = opening::able(context, None, Role::Maintainer, "importing snapshots")?;
     let (client, progress) = (target.client().clone(), context.output.progress());
-    let remaking = remake::Context { monitor: &progress, clock: &SystemClock, threads: process::cpus() };
+    let remaking = remake::Context { monitor: &progress, clock: &SystemClock, threads: parallel::workers(0) };
     let mut was_read = false;
     let open = || -> io::Result<Box<dyn Read>> {
         if std::mem::replace(&mut was_read, true) && written.is_none() {

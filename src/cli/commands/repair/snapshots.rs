@@ -19,7 +19,7 @@ use crate::repo::open::Repository;
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::Snapshot;
 use crate::sys::clock::SystemClock;
-use crate::sys::process;
+use crate::sys::parallel;
 use crate::text::{escape, format};
 
 /// Maximum number of lost paths printed per snapshot.
@@ -69,7 +69,7 @@ pub fn repair(
     }));
     let indexed = repository.clone().load_index()?;
     let progress = context.output.progress();
-    let (monitor, interrupt, threads) = (&progress, context.interrupt()?, process::cpus());
+    let (monitor, interrupt, threads) = (&progress, context.interrupt()?, parallel::workers(0));
     let reading = Reading { repository: &indexed, monitor, interrupt, threads };
     let remaking = remake::Context::of(&reading, &SystemClock);
     let mut salvager = Salvager::new(&reading, &snapshots, &remaking);

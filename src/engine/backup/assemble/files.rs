@@ -95,13 +95,17 @@ impl<'c> Assembler<'_, '_, 'c> {
                     waiting.push((job, stat));
                     return Ok(());
                 }
-                Some(Linked::Read(read)) if StatKey::of(&read.stat) == StatKey::of(&stat) => {
+                Some(Linked::Read(read, unmet)) if StatKey::of(&read.stat) == StatKey::of(&stat) => {
                     notes.passed(stat.size);
                     let entry = self.maker.file(&job.name, read);
+                    *unmet -= 1;
+                    if *unmet == 0 {
+                        self.files.links.remove(&link);
+                    }
                     return self.resolve_file(slot, entry);
                 }
                 // The file has not been read yet, or has changed since it was read.
-                Some(Linked::Read(_)) | None => {
+                Some(Linked::Read(..)) | None => {
                     self.files.links.insert(link, Linked::Waiting(Vec::new()));
                     self.files.reading.insert(slot, link);
                 }
@@ -240,9 +244,9 @@ impl<'c> Assembler<'_, '_, 'c> {
             self.read_next_link(slot)?;
         }
         if let Some(link) = self.files.reading.remove(&slot) {
-            let read = Arc::new(read);
-            let done = self.files.links.insert(link, Linked::Read(Arc::clone(&read)));
-            if let Some(Linked::Waiting(waiting)) = done {
+            let mut unmet = (read.stat.nlink as usize).saturating_sub(1);
+            if let Some(Linked::Waiting(waiting)) = self.files.links.remove(&link) {
+                unmet = unmet.saturating_sub(waiting.len());
                 for (other, stat) in waiting {
                     if StatKey::of(&stat) != key || read.fault.is_some() || !read.reveals_changes() {
                         self.distrust(other.slot);
@@ -250,6 +254,10 @@ impl<'c> Assembler<'_, '_, 'c> {
                     let entry = self.maker.file(&other.name, &read);
                     self.resolve_file(other.slot, entry)?;
                 }
+            }
+            // If it is met more often, through a bind mount for example, it is read again.
+            if unmet > 0 {
+                self.files.links.insert(link, Linked::Read(Box::new(read), unmet));
             }
         }
         self.resolve_file(slot, entry)

@@ -5,8 +5,9 @@
 //! last, and everything is read again, so that a file that another program has rewritten is noticed.
 
 use std::future::Future;
+use std::sync::PoisonError;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, SystemTime};
+use std::time::{Duration, Instant, SystemTime};
 
 use tokio::sync::Mutex;
 
@@ -21,6 +22,8 @@ const PAUSE: Duration = Duration::from_secs(10);
 pub struct Lease<T> {
     held: Mutex<Option<Held<T>>>,
     is_refused: AtomicBool,
+    /// When credentials could last not be had at all, with the location and the reason.
+    failure: std::sync::Mutex<Option<(Instant, String, String)>>,
 }
 
 struct Held<T> {
@@ -32,7 +35,11 @@ struct Held<T> {
 
 impl<T: Clone> Lease<T> {
     pub fn new() -> Self {
-        Self { held: Mutex::new(None), is_refused: AtomicBool::new(false) }
+        Self {
+            held: Mutex::new(None),
+            is_refused: AtomicBool::new(false),
+            failure: std::sync::Mutex::default(),
+        }
     }
 
     /// Notes that the server has called the credentials expired.
@@ -46,7 +53,13 @@ impl<T: Clone> Lease<T> {
         now: SystemTime,
         obtain: impl Future<Output = Result<(T, Option<SystemTime>), StoreError>>,
     ) -> Result<T, StoreError> {
+        let asked = Instant::now();
         let mut held = self.held.lock().await;
+        let failure = || self.failure.lock().unwrap_or_else(PoisonError::into_inner);
+        // Whoever has waited for an attempt shares its failure: a person who has declined is not asked again.
+        if let Some((_, location, why)) = failure().clone().filter(|(at, ..)| *at > asked && held.is_none()) {
+            return Err(StoreError::Credentials { location, why });
+        }
         if let Some(old) = held.as_mut() {
             if self.is_refused.swap(false, Ordering::Relaxed) {
                 (old.expires, old.due) = (Some(now), Some(now));
@@ -69,6 +82,10 @@ impl<T: Clone> Lease<T> {
             (Err(StoreError::Credentials { location, why }), Some(_)) => {
                 Err(StoreError::Expired { location, why })
             }
+            (Err(StoreError::Credentials { location, why }), None) => {
+                *failure() = Some((Instant::now(), location.clone(), why.clone()));
+                Err(StoreError::Credentials { location, why })
+            }
             (Err(error), _) => Err(error),
         }
     }
@@ -76,7 +93,24 @@ impl<T: Clone> Lease<T> {
 
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
+    use std::task::{Context, Poll, Waker};
+
     use super::*;
+
+    #[test]
+    fn those_who_wait_for_a_first_attempt_share_its_failure() {
+        let (lease, (tell, told)) = (Lease::new(), tokio::sync::oneshot::channel());
+        let mut context = Context::from_waker(Waker::noop());
+        let mut first = pin!(lease.get(SystemTime::now(), async { Err(told.await.unwrap()) }));
+        let mut second = pin!(lease.get(SystemTime::now(), async { Ok(("asked again", None)) }));
+        assert!(
+            first.as_mut().poll(&mut context).is_pending() && second.as_mut().poll(&mut context).is_pending()
+        );
+        tell.send(StoreError::Credentials { location: "s3".into(), why: "declined".into() }).unwrap();
+        assert!(matches!(first.poll(&mut context), Poll::Ready(Err(_))));
+        assert!(matches!(second.poll(&mut context), Poll::Ready(Err(StoreError::Credentials { .. }))));
+    }
 
     #[test]
     fn old_credentials_serve_while_they_last_and_a_failed_renewal_is_not_final() {
