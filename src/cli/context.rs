@@ -386,6 +386,9 @@ impl Context {
     pub fn limit_memory(&self) -> Result<(), Failure> {
         let asked = self.global.memory_limit.or(self.settings()?.defaults.memory_limit);
         Budget::new(asked.filter(|bytes| *bytes > 0).unwrap_or_else(memory::fair_bytes)).apply();
+        if Budget::of_process().is_tight() {
+            memory::return_large_buffers();
+        }
         self.cache_dir().into_iter().for_each(table::allow_in);
         Ok(())
     }

@@ -42,9 +42,9 @@ impl Budget {
         self.0
     }
 
-    /// Whether the caches and the buffers of a restore cannot all have their maximum at once.
+    /// Whether memory that is no longer needed must be given back at once.
     pub fn is_tight(self) -> bool {
-        self.0 < 1 << 30
+        self.0 < 512 << 20
     }
 
     /// One of `parts` equal shares of what the program itself leaves, and at most `max`.
@@ -59,7 +59,7 @@ impl Budget {
 
     /// The size of a pack that is put together in memory. Up to five are there at once.
     pub fn pack_bytes(self) -> usize {
-        self.share(10, limits::PACK_TARGET_BYTES)
+        self.share(12, limits::PACK_TARGET_BYTES)
     }
 
     /// Chunks after which a writer publishes a segment, and can forget them.

@@ -4,9 +4,8 @@
 //! if its size and modification time still match, and only until the machine restarts: after a crash, a
 //! recently written file may have lost its contents but kept its metadata.
 
-use std::collections::{HashMap, HashSet};
 use std::fs::{self, File, OpenOptions};
-use std::io::Write as _;
+use std::io::{BufRead, BufReader, Write as _};
 use std::os::unix::fs::OpenOptionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, PoisonError};
@@ -17,6 +16,7 @@ use crate::base::time::Timestamp;
 use crate::restore::error::RestoreError;
 use crate::restore::options::{RestoreOptions, Sample, Selection};
 use crate::sys::error::SysError;
+use crate::sys::table::Table;
 use crate::sys::{file, process};
 
 /// First line of a journal.
@@ -92,12 +92,12 @@ fn texts(patterns: &[String]) -> Vec<Vec<u8>> {
 
 #[derive(Debug, Default)]
 pub struct Past {
-    /// Files finished since the machine started: size and modification time.
-    done: HashMap<PathHash, (u64, Timestamp)>,
+    /// Files finished since the machine started, with size and modification time. All tables are sorted.
+    done: Table<(PathHash, u64, Timestamp)>,
     /// Files finished before the machine started.
-    done_earlier: HashSet<PathHash>,
+    done_earlier: Table<PathHash>,
     /// Files that existed before the restore and are to be kept.
-    kept: HashSet<PathHash>,
+    kept: Table<PathHash>,
     /// True if part of the restore ran before the last reboot.
     pub rebooted: bool,
     /// True if the restore created the target itself, or found it empty.
@@ -109,27 +109,30 @@ pub struct Past {
 impl Past {
     /// Reads the journal at `path`; `None` if there is none, or it is not a journal.
     pub fn read(path: &Path) -> Option<Self> {
-        let bytes = file::read_bounded(path, MAX_BYTES).ok()?;
-        let written = fs::metadata(path).ok()?.modified().ok()?.into();
-        Some(Self { written, ..Self::parse(&bytes, process::boot_id().as_deref())? })
+        let found = fs::metadata(path).ok().filter(|found| found.is_file() && found.len() <= MAX_BYTES)?;
+        let (text, written) = (BufReader::new(File::open(path).ok()?), found.modified().ok()?.into());
+        Some(Self { written, ..Self::parse(text, process::boot_id().as_deref())? })
     }
 
-    fn parse(bytes: &[u8], boot: Option<&str>) -> Option<Self> {
-        let text = &bytes[..bytes.iter().rposition(|byte| *byte == b'\n')?];
-        let mut lines = text.split(|byte| *byte == b'\n').map(|line| std::str::from_utf8(line).unwrap_or(""));
-        if lines.next() != Some(MARK) {
+    fn parse(mut text: impl BufRead, boot: Option<&str>) -> Option<Self> {
+        let mut line = Vec::new();
+        text.read_until(b'\n', &mut line).ok()?;
+        if line.strip_suffix(b"\n") != Some(MARK.as_bytes()) {
             return None;
         }
         let mut past = Self::default();
         let mut same_boot = false;
-        for line in lines {
-            let mut words = line.split(' ');
+        loop {
+            line.clear();
+            text.read_until(b'\n', &mut line).ok()?;
+            let Some(line) = line.strip_suffix(b"\n") else { break };
+            let mut words = str::from_utf8(line).unwrap_or("").split(' ');
             match (words.next(), words.next()) {
                 (Some("boot"), Some(id)) => {
                     same_boot = Some(id) == boot;
                     past.rebooted |= !same_boot;
                     // Each run lists the kept files afresh: the user may have deleted some between runs.
-                    past.kept.clear();
+                    past.kept.truncate(0);
                 }
                 (Some("target"), _) => past.made_target = true,
                 (Some("kept"), Some(hash)) => past.kept.extend(hex::decode::<16>(hash)),
@@ -140,33 +143,36 @@ impl Past {
                         let size = number()?.parse().ok()?;
                         let seconds = number()?.parse().ok()?;
                         let nanos = number()?.parse().ok()?;
-                        Some((hash, (size, Timestamp { seconds, nanos })))
+                        Some((hash, size, Timestamp { seconds, nanos }))
                     })();
                     if same_boot {
                         past.done.extend(entry);
                     } else {
-                        past.done_earlier.extend(entry.map(|(hash, _)| hash));
+                        past.done_earlier.extend(entry.map(|(hash, ..)| hash));
                     }
                 }
                 _ => {}
             }
         }
+        past.done.sort_unstable();
+        past.done_earlier.sort_unstable();
+        past.kept.sort_unstable();
         Some(past)
     }
 
     /// True if the file was finished and has not changed since.
     pub fn is_done(&self, path: &[u8], size: u64, mtime: Timestamp) -> bool {
-        self.done.get(&path_hash(path)) == Some(&(size, mtime))
+        self.done.binary_search(&(path_hash(path), size, mtime)).is_ok()
     }
 
     /// True if the file was finished before the last reboot, which may have cost it some of its contents.
     pub fn was_done_earlier(&self, path: &[u8]) -> bool {
-        self.done_earlier.contains(&path_hash(path))
+        self.done_earlier.binary_search(&path_hash(path)).is_ok()
     }
 
     /// True if the file existed before the restore.
     pub fn was_kept(&self, path: &[u8]) -> bool {
-        self.kept.contains(&path_hash(path))
+        self.kept.binary_search(&path_hash(path)).is_ok()
     }
 }
 
@@ -293,6 +299,6 @@ mod tests {
         let after = Past::parse(text.as_bytes(), Some("two")).unwrap();
         assert!(after.rebooted && !after.is_done(b"/a", 1, time));
         assert!(Past::parse(text.as_bytes(), None).unwrap().rebooted);
-        assert!(Past::parse(b"something else\n", None).is_none());
+        assert!(Past::parse(&b"something else\n"[..], None).is_none());
     }
 }

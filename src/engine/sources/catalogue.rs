@@ -11,6 +11,7 @@
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, BufWriter, Write};
+use std::ops::Range;
 use std::os::unix::fs::{FileExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -213,7 +214,7 @@ pub struct Catalogue {
     map: Mapped,
     /// Bytes of records read since the map's memory was last released.
     resident: AtomicUsize,
-    index: std::ops::Range<usize>,
+    index: Range<usize>,
     pub description: Description,
 }
 
@@ -274,15 +275,36 @@ impl Catalogue {
         let header = self.map.get(at..at.checked_add(RECORD_HEADER_BYTES)?)?;
         let len = u32::from_le_bytes(header[..4].try_into().ok()?) as usize;
         let record = self.map.get(at..at.checked_add(RECORD_HEADER_BYTES + len)?)?;
-        let parts = record[RECORD_HEADER_BYTES..].chunks(RESIDENT_MAX_BYTES).inspect(|part| {
-            if self.resident.fetch_add(part.len(), Ordering::Relaxed) >= RESIDENT_MAX_BYTES {
-                self.release();
-            }
-        });
+        let parts = record[RECORD_HEADER_BYTES..]
+            .chunks(RESIDENT_MAX_BYTES)
+            .inspect(|part| self.has_read(part.len()));
         if header[4..20] != hash || header[20..28] != checksum(parts) {
             return None;
         }
         DirRecord::decode(record)
+    }
+
+    /// Where the entries of the directory `path` lie, for [`Catalogue::seek`].
+    pub fn entries_of(&self, path: &[u8]) -> Range<usize> {
+        self.directory(path).map_or(0..0, |directory| {
+            let start = directory.entries.as_ptr().addr() - self.map.as_ptr().addr();
+            start..start + directory.entries.len()
+        })
+    }
+
+    /// [`EntryRecords::seek`] among the entries at `rest`, for a caller that cannot keep a borrow.
+    pub fn seek(&self, rest: &mut Range<usize>, name: &[u8]) -> Option<EntryRecord<'_>> {
+        let mut entries = EntryRecords(self.map.get(rest.clone())?);
+        let found = entries.seek(name);
+        self.has_read(rest.len() - entries.0.len());
+        rest.start = rest.end - entries.0.len();
+        found
+    }
+
+    fn has_read(&self, bytes: usize) {
+        if self.resident.fetch_add(bytes, Ordering::Relaxed) >= RESIDENT_MAX_BYTES {
+            self.release();
+        }
     }
 
     /// Gives back the memory of the records read so far; they stay valid.
@@ -467,14 +489,18 @@ impl CatalogueWriter {
     }
 
     /// The record that was added for the directory `path`; see [`DirRecord::decode`].
-    pub fn read(&mut self, path: &[u8]) -> Option<Vec<u8>> {
+    pub fn read(&mut self, path: &[u8]) -> Option<Table<u8>> {
         let at = *self.index.get(&path_hash(path))?;
         let out = self.out.as_mut().ok()?;
         out.flush().ok()?;
         let mut len = [0; 4];
         out.get_ref().read_exact_at(&mut len, at).ok()?;
-        let mut record = vec![0; RECORD_HEADER_BYTES + u32::from_le_bytes(len) as usize];
-        out.get_ref().read_exact_at(&mut record, at).ok()?;
+        let (mut record, len) = (Table::default(), RECORD_HEADER_BYTES + u32::from_le_bytes(len) as usize);
+        while record.len() < len {
+            let mut part = vec![0; RESIDENT_MAX_BYTES.min(len - record.len())];
+            out.get_ref().read_exact_at(&mut part, at + record.len() as u64).ok()?;
+            record.extend_from_slice(&part);
+        }
         Some(record)
     }
 

@@ -156,8 +156,6 @@ impl Walk<'_> {
             scanned.lose(&below, node, &error);
         }
         found.sort_unstable_by(|one, other| one.listed.name.cmp(&other.listed.name));
-        // A name that was listed twice may also have failed once.
-        found.dedup_by(|one, other| one.listed.name == other.listed.name);
         scanned.entries = found.into();
         scanned.contents = entered.contents;
         Ok(scanned)

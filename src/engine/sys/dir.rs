@@ -257,21 +257,24 @@ impl AsFd for DirHandle {
 
 /// Reads the directory, and examines every entry.
 pub fn scan(dir: &DirHandle) -> SysResult<Listing> {
-    let mut names =
-        dir.read_unsorted().map_err(|error| SysError::new("read the directory", dir.path(), error))?;
-    names.sort_unstable_by_key(|name| name.ino);
-    let mut listing = Listing { entries: Vec::with_capacity(names.len()), errors: Vec::new() };
-    for Name { name, kind, ino } in names {
+    let mut names = dir.read_names()?;
+    // A directory that changes while it is read may list a name twice.
+    names.dedup_by(|a, b| a.name == b.name);
+    let mut order: Vec<usize> = (0..names.len()).collect();
+    order.sort_unstable_by_key(|at| names[*at].ino);
+    let (mut entries, mut errors) = (vec![None; names.len()], Vec::new());
+    for at in order {
+        let (name, kind, ino) = (std::mem::take(&mut names[at].name), names[at].kind, names[at].ino);
         match Stat::of_child(dir, &name) {
-            Ok(stat) => listing.entries.push(Listed { name, stat }),
-            Err(error) => listing.errors.push(StatFailure { name, kind, ino, error }),
+            Ok(stat) => entries[at] = Some(Listed { name, stat }),
+            Err(error) => errors.push(StatFailure { name, kind, ino, error }),
         }
     }
-    listing.entries.sort_unstable_by(|a, b| a.name.cmp(&b.name));
-    // A directory that changes while it is read may list a name twice.
-    listing.entries.dedup_by(|a, b| a.name == b.name);
-    listing.errors.sort_unstable_by(|a, b| a.name.cmp(&b.name));
-    Ok(listing)
+    drop(names);
+    errors.sort_unstable_by(|a, b| a.name.cmp(&b.name));
+    // Unlike `flatten`, this is known to reuse the vector's memory.
+    #[allow(clippy::filter_map_identity)]
+    Ok(Listing { entries: entries.into_iter().filter_map(|entry| entry).collect(), errors })
 }
 
 #[cfg(test)]

@@ -36,6 +36,17 @@ fn group_bytes(mounted: &Path, own: &str) -> u64 {
     lowest
 }
 
+/// Makes large allocations go back to the system when they are freed, at the price of faulting them in again.
+/// glibc otherwise keeps them in a heap for each thread, which added 40 MB to a backup to a bucket.
+pub fn return_large_buffers() {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: both settings may be changed at any time, and only decide where memory comes from.
+    unsafe {
+        libc::mallopt(libc::M_MMAP_THRESHOLD, 512 << 10);
+        libc::mallopt(libc::M_TRIM_THRESHOLD, 2 << 20);
+    }
+}
+
 /// The resident memory of this process, if the system reports it.
 pub fn resident_bytes() -> Option<u64> {
     let pages: u64 = fs::read_to_string("/proc/self/statm").ok()?.split(' ').nth(1)?.parse().ok()?;

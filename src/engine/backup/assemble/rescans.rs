@@ -26,6 +26,7 @@ use crate::sources::scanned::{Found, Scanned};
 use crate::sys::habits::times::is_settled;
 use crate::sys::path::Place;
 use crate::sys::stat::{FileKind, Stat};
+use crate::sys::table::Table;
 
 /// Maximum number of rescans of a directory.
 const LOOKS_MAX: usize = 10;
@@ -289,7 +290,8 @@ fn decode(stored: &[u8]) -> Option<(DirRecord<'_>, LeftOut)> {
 
 /// Removes from `scanned` whatever the tree of `record` has under any name.
 fn keep_missing(scanned: &mut Scanned, record: &DirRecord<'_>, left_out: &LeftOut, ignore_inode: bool) {
-    let had: Vec<EntryRecord<'_>> = record.entries().collect();
+    let mut had = Table::<EntryRecord<'_>>::default();
+    had.extend(record.entries());
     let has = |name: &[u8]| {
         scanned.entries.binary_search_by(|found| found.listed.name.as_slice().cmp(name)).is_ok()
     };
@@ -305,4 +307,5 @@ fn keep_missing(scanned: &mut Scanned, record: &DirRecord<'_>, left_out: &LeftOu
             && renamed.get(&key.ino()).is_some_and(|old| old.is_renamed(&key));
         !is_taken && !is_renamed && !left_out.covers(&listed.name)
     });
+    scanned.entries.shrink_to_fit();
 }

@@ -5,6 +5,7 @@
 //! directory finds it but does not list it.
 
 use std::collections::{HashMap, HashSet};
+use std::hash::{BuildHasher as _, RandomState};
 
 use crate::sys::dir::{DirHandle, Name};
 
@@ -42,8 +43,9 @@ pub fn aliases<'a>(dir: &DirHandle, listed: &[Name], asked: impl Iterator<Item =
 
 /// Whether any two of `names` differ in their case alone.
 pub fn have_twins<'a>(mut names: impl Iterator<Item = &'a [u8]>) -> bool {
-    let mut met = HashSet::new();
-    names.any(|name| !met.insert(without_case(name)))
+    // Hashes take a fifth of the memory. Two that are equal by chance only make the caller look closer.
+    let (mut met, hasher) = (HashSet::new(), RandomState::new());
+    names.any(|name| !met.insert(hasher.hash_one(without_case(name))))
 }
 
 fn without_case(name: &[u8]) -> String {
