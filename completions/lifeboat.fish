@@ -32,7 +32,7 @@ complete -c lifeboat -n "__fish_lifeboat_needs_command" -l passphrase-command -d
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -113,7 +113,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l passphrase-c
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand setup" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -145,7 +145,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l passphrase-co
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand init" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -183,7 +183,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l passphrase-
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand backup" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -217,7 +217,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and not __fish_seen_subcommand_from setup list push fetch" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -243,7 +243,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from setup" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -266,7 +266,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -288,7 +288,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from push" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -312,7 +312,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand wal; and __fish_seen_subcommand_from fetch" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -334,7 +334,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fi
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and not __fish_seen_subcommand_from install print remove list run" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -362,7 +362,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from install" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -385,7 +385,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from print" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -408,7 +408,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from remove" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -431,7 +431,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -452,7 +452,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand schedule; and __fish_seen_subcommand_from run" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -473,7 +473,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and not __fish_seen_subcommand_from check publish" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -496,7 +496,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from check" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -517,7 +517,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand config; and __fish_seen_subcommand_from publish" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -538,7 +538,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and not __fish_seen_subcommand_from list add remove rotate passwd export trust" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -566,7 +566,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -596,7 +596,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from add" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -618,7 +618,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from remove" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -640,7 +640,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from rotate" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -663,7 +663,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from passwd" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -686,7 +686,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from export" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -707,7 +707,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -728,7 +728,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -760,7 +760,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -782,7 +782,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -804,7 +804,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from retire" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -828,7 +828,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from pause" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -850,7 +850,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -871,7 +871,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -899,7 +899,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from create" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -925,7 +925,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from open" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -948,7 +948,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and __fish_seen_subcommand_from test" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -974,7 +974,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l passphra
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand snapshots" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -999,7 +999,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l passphrase-comm
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ls" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1026,7 +1026,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l passphrase-com
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand cat" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1052,7 +1052,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l passphrase-co
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand dump" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1077,7 +1077,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l passphrase-c
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand mount" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1115,7 +1115,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l passphrase-co
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand find" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1141,7 +1141,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l passphrase
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand history" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1166,7 +1166,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l passphrase-co
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand diff" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1192,7 +1192,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l passphrase-c
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand stats" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1222,7 +1222,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l passphrase-
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand growth" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1243,7 +1243,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and not __fish_seen_subcommand_from capture show diff" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1270,7 +1270,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from capture" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1311,7 +1311,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from show" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1354,7 +1354,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand system; and __fish_seen_subcommand_from diff" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1397,7 +1397,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l passphrase
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand restore" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1434,7 +1434,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l passphrase-
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rescue" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1458,7 +1458,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fi
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and not __fish_seen_subcommand_from list restore" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1485,7 +1485,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1524,7 +1524,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1551,7 +1551,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l passphra
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand bootstrap" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1573,7 +1573,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and not __fish_seen_subcommand_from init build show diff verify runs apply" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1610,7 +1610,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from init" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1632,7 +1632,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from build" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1657,7 +1657,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from show" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1679,7 +1679,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from diff" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1700,7 +1700,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from verify" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1721,7 +1721,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from runs" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1757,7 +1757,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand plan; and __fish_seen_subcommand_from apply" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1784,7 +1784,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fis
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and not __fish_seen_subcommand_from init list lint show run resume status approve ack abort history report publish fetch link serve" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1822,7 +1822,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from init" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1844,7 +1844,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1866,7 +1866,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from lint" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1893,7 +1893,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from show" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1920,7 +1920,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from run" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1949,7 +1949,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from resume" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1973,7 +1973,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from status" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -1997,7 +1997,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from approve" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2023,7 +2023,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from ack" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2047,7 +2047,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from abort" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2068,7 +2068,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from history" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2094,7 +2094,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from report" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2117,7 +2117,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from publish" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2140,7 +2140,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from fetch" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2165,7 +2165,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from link" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2188,7 +2188,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand runbook; and __fish_seen_subcommand_from serve" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2210,7 +2210,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l passphrase-
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand status" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2238,7 +2238,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l passphrase-c
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand check" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2270,7 +2270,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and not __fish_seen_subcommand_from list show report verify" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2300,7 +2300,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2326,7 +2326,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from show" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2352,7 +2352,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from report" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2374,7 +2374,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand drill; and __fish_seen_subcommand_from verify" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2395,7 +2395,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and not __fish_seen_subcommand_from init" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2417,7 +2417,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_su
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand ci; and __fish_seen_subcommand_from init" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2439,7 +2439,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l passphrase-c
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand watch" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2462,7 +2462,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fis
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and not __fish_seen_subcommand_from prometheus nagios zabbix" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2489,7 +2489,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from prometheus" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2514,7 +2514,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from nagios" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2537,7 +2537,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand monitor; and __fish_seen_subcommand_from zabbix" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2560,7 +2560,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and not __fish_seen_subcommand_from test outbox flush ack send digest call-tree" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2588,7 +2588,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from test" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2609,7 +2609,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from outbox" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2635,7 +2635,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from flush" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2658,7 +2658,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from ack" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2696,7 +2696,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from send" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2719,7 +2719,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from digest" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2742,7 +2742,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand notify; and __fish_seen_subcommand_from call-tree" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2776,7 +2776,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l passphrase-
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand forget" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2803,7 +2803,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l passphrase
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand protect" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2825,7 +2825,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l passphras
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand undelete" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2850,7 +2850,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l passphrase-c
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand prune" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2876,7 +2876,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l passphrase-
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2902,7 +2902,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l passphrase
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2933,7 +2933,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l passphrase-co
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand copy" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2956,7 +2956,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and not __fish_seen_subcommand_from restic tar" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -2986,7 +2986,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from restic" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3013,7 +3013,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_see
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand import; and __fish_seen_subcommand_from tar" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3037,7 +3037,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l passphrase
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand rewrite" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3060,7 +3060,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fis
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and not __fish_seen_subcommand_from list status sync remove add heal verify" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3088,7 +3088,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from list" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3109,7 +3109,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from status" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3132,7 +3132,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from sync" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3154,7 +3154,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from remove" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3179,7 +3179,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from add" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3201,7 +3201,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from heal" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3222,7 +3222,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_se
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand replica; and __fish_seen_subcommand_from verify" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3244,7 +3244,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3269,7 +3269,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3291,7 +3291,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3316,7 +3316,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3338,7 +3338,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from sweep" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3360,7 +3360,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and not __fish_seen_subcommand_from probe policy lifecycle" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3384,7 +3384,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from probe" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3414,7 +3414,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from policy" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3443,7 +3443,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand store; and __fish_seen_subcommand_from lifecycle" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3471,7 +3471,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l passphrase-c
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand serve" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3493,7 +3493,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l passphrase-co
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand demo" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3515,7 +3515,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l passphrase-co
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand help" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3537,7 +3537,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l passphrase-com
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand man" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3559,7 +3559,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l passph
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand completions" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
@@ -3580,7 +3580,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -l passphrase
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -l memory-limit -d 'Use about this much memory for fetching when restoring from an object store, such as 512M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand version" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
