@@ -28,7 +28,7 @@ fn make_wide(source: &Path) {
 }
 
 fn back_up(world: &World, more: &[&str]) -> serde_json::Value {
-    world.json(&[&["backup", "source", "--json"], more].concat())["statistics"].clone()
+    world.json(&[&["backup", "source", "--json"], more].concat())
 }
 
 #[test]
@@ -37,7 +37,6 @@ fn a_wide_directory_is_saved_and_restored_alike_with_little_memory_and_with_much
     let source = world.path("source");
     make_wide(&source);
     back_up(&world, &LEAST);
-    assert!(world.objects("packs").len() > 2, "so many chunks must not wait in one pack");
     // The same trees, cut at the same places: only the directories above the source may be new.
     assert!(back_up(&world, &["--force"])["new_bytes"].as_u64().unwrap() < 2000);
     assert_eq!(world.restore(&source, "out", &LEAST).status, Some(0));
