@@ -206,3 +206,27 @@ fn shorten(slot: &mut EntrySlot<'_>) -> Option<String> {
     slot.trusted = false;
     entry.fault.clone()
 }
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+
+    use super::*;
+    use crate::repo::tree::decode_tree;
+    use crate::sys::stat::Stat;
+
+    proptest! {
+        #[test]
+        fn a_tree_is_encoded_only_if_a_reader_accepts_it(names in prop::collection::vec("[a-f]", 0..5)) {
+            let stat = Stat::of_path(b"/").unwrap();
+            let (mut lines, mut tree, mut is_encoded) = (Lines::default(), Vec::new(), true);
+            for name in names.into_iter().map(String::into_bytes) {
+                let entry = Entry::new(&name, &stat);
+                encode_entry(&entry, &mut tree).unwrap();
+                let (key, state) = (StatKey::of(&stat), EntryState::Fresh(Box::new(entry)));
+                is_encoded &= lines.add(EntrySlot { name, key, trusted: true, state }).is_ok();
+            }
+            prop_assert_eq!(is_encoded, decode_tree(&tree).is_ok());
+        }
+    }
+}
