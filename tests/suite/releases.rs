@@ -110,6 +110,12 @@ fn ids(document: &Value) -> BTreeSet<String> {
     snapshots.iter().map(|one| one["id"].as_str().unwrap().to_owned()).collect()
 }
 
+/// The ids of all snapshots that `contents` describes.
+fn described(contents: &Value) -> BTreeSet<String> {
+    let others = ["disk", "log"].into_iter().filter_map(|kind| contents[kind]["id"].as_str());
+    ids(contents).into_iter().chain(others.map(str::to_owned)).collect()
+}
+
 fn compare(snapshot: &Value, root: &Path) {
     let entries = snapshot["entries"].as_array().unwrap();
     assert_eq!(files_below(root).len(), entries.iter().filter(|entry| entry["type"] != "dir").count());
@@ -155,7 +161,7 @@ fn every_key_of_every_release_opens_what_it_stored() {
     for release in releases() {
         let (golden, contents) = (Golden::of(&release), read_json(&release.join("contents.json")));
         for key in ["maintainer", "passphrase", "export"] {
-            assert_eq!(golden.ids(key), ids(&contents), "{key}");
+            assert_eq!(golden.ids(key), described(&contents), "{key}");
         }
         golden.restore_all("restorer", &contents);
         golden.is_sound("restorer");
@@ -168,6 +174,36 @@ fn every_key_of_every_release_opens_what_it_stored() {
             compare(contents["snapshots"].as_array().unwrap().last().unwrap(), &path("by-hand/srv/example"));
         }
     }
+}
+
+#[test]
+fn the_log_the_roster_the_disk_and_the_import_of_the_third_release_are_read() {
+    let release = &releases()[2];
+    let (golden, contents) = (Golden::of(release), read_json(&release.join("contents.json")));
+    golden.run("maintainer", 0, "prune");
+
+    let text = |value: &Value| value.as_str().unwrap().to_owned();
+    let disk = &contents["disk"];
+    golden.run("restorer", 0, &format!("restore {}:{} --target out", text(&disk["id"]), text(&disk["path"])));
+    let [image] = &files_below(&golden.sandbox.path("out"))[..] else { panic!("one file is expected") };
+    assert_eq!(sha256(&fs::read(image).unwrap()), text(&disk["sha256"]));
+
+    let snapshots = golden.json("restorer", "snapshots --host old1");
+    assert_eq!(snapshots["snapshots"][0]["id"], contents["import"]);
+    assert_eq!(snapshots["snapshots"][0]["imported"]["from"], "tar");
+
+    let roster = finish({
+        let mut command =
+            golden.sandbox.command(&["host", "list", "-r", "repository", "-i", "keys/maintainer.txt"]);
+        command.env("COLUMNS", "200");
+        command
+    });
+    let retired = roster.stdout.lines().find(|line| line.starts_with(&text(&contents["retired"])));
+    assert!(retired.is_some_and(|line| line.contains("retired: replaced")), "{roster:?}");
+
+    let log = golden.run("restorer", 0, "wal list").stdout;
+    assert!(log.lines().any(|line| line.starts_with("db1/main") && line.ends_with("none")), "{log}");
+    golden.run("restorer", 0, "database restore main --host db1 --at latest --to then --dry-run");
 }
 
 #[test]
@@ -186,14 +222,15 @@ fn the_repository_of_every_release_takes_backups_and_is_pruned_repaired_and_copi
     for release in releases() {
         let (golden, mut contents) = (Golden::of(&release), read_json(&release.join("contents.json")));
         let new = golden.continue_with("web1", "restorer");
-        let gone = contents["snapshots"].as_array_mut().unwrap().remove(1);
+        let snapshots = contents["snapshots"].as_array_mut().unwrap();
+        let gone = snapshots.remove(snapshots.iter().position(|one| one["host"] == "web2").unwrap());
         let packs = files_below(&golden.sandbox.path("repository/packs"));
         golden.run("maintainer", 0, &format!("forget {}", gone["id"].as_str().unwrap()));
         golden.run("maintainer", 0, "prune");
         assert!(packs.iter().any(|pack| !pack.exists()), "nothing was pruned");
         let newer = golden.continue_with("web1", "restorer");
         golden.run("restorer", 0, "repair");
-        assert_eq!(golden.ids("restorer"), ids(&contents).into_iter().chain([new, newer]).collect());
+        assert_eq!(golden.ids("restorer"), described(&contents).into_iter().chain([new, newer]).collect());
         golden.restore_all("restorer", &contents);
         golden.is_sound("restorer");
         let recipient = fs::read_to_string(golden.sandbox.path("keys/restorer.txt")).unwrap();
