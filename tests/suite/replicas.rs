@@ -883,6 +883,11 @@ fn garbage_that_a_single_replica_has_is_collected_with_the_rest() {
 #[test]
 fn packs_that_were_deleted_while_a_replica_was_away_are_not_called_missing_by_other_hosts() {
     let world = Replicated::new();
+    // `latest` prefers this machine, and without /etc/machine-id each state directory is another.
+    for state in ["state", "other"] {
+        fs::create_dir_all(world.path(state)).unwrap();
+        fs::write(world.path(state).join("machine"), "the same").unwrap();
+    }
     world.expect(0, &["backup", "sample"]);
     world.add_file("more");
     world.expect(0, &["backup", "sample"]);

@@ -259,7 +259,9 @@ fn where_nobody_listens_the_first_request_says_so_within_seconds() {
     for url in [format!("s3://bucket?endpoint=http://127.0.0.1:{closed}"), unknown] {
         let begun = Instant::now();
         let run = Bucket::new(url).run(&["snapshots"]);
-        assert!(run.status == Some(1) && run.stderr.contains("cannot reach the store"), "{run:?}");
+        // Without a name server, the name is not refused: its look-up gets no answer.
+        let said = ["cannot reach the store", "cannot reach the server"];
+        assert!(run.status == Some(1) && said.iter().any(|text| run.stderr.contains(text)), "{run:?}");
         assert!(begun.elapsed() < Duration::from_secs(60), "{:?}: {run:?}", begun.elapsed());
     }
 }

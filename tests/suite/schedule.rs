@@ -235,7 +235,10 @@ fn cron_has_nothing_to_mail_when_all_is_well_and_the_reason_when_it_is_not() {
     }
     let world = scheduled();
     let printed = run(&world, &["schedule", "print", "home", "--with", "cron"]).stdout;
-    let line = printed.lines().find(|line| line.starts_with("17 2 * * * root sleep ")).unwrap();
+    // Only the system's table names a user.
+    let start =
+        if rustix::process::geteuid().is_root() { "17 2 * * * root sleep " } else { "17 2 * * * sleep " };
+    let line = printed.lines().find(|line| line.starts_with(start)).unwrap();
     // The wait is left out here.
     let (_, script) = line.split_once("; ").unwrap();
     let cron = || {
