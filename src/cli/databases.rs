@@ -7,7 +7,7 @@ use crate::cli::exit::Failure;
 use crate::cli::secrets::{self, PassphraseSource};
 use crate::cli::settings::database::DatabaseSettings;
 use crate::cli::settings::model::JobSettings;
-use crate::repo::attachment::{Attachment, ContributeError, Contributor, Necessity, Sink, is_name};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Contributor, Necessity, Sink, is_name};
 use crate::sys::meta::owners::account;
 use crate::system::database::client::Source;
 use crate::system::database::container::{Found, Inside};

@@ -10,8 +10,8 @@ use crate::base::secret::SecretText;
 use crate::cli::context::RepositoryChoice;
 use crate::cli::exit::Failure;
 use crate::crypto::x25519::Identity;
-use crate::repo::certificate::is_host_name;
 use crate::repo::config::fingerprint;
+use crate::repo::keys::certificate::is_host_name;
 use crate::sys::file::read_text;
 use crate::text::escape;
 

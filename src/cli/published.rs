@@ -14,7 +14,7 @@ use crate::cli::choosing::own_host;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::settings::check::check;
-use crate::repo::certificate::ANY_HOST;
+use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::open::Repository;
 use crate::runbook::{library, lint};
 use crate::sys::clock::SystemClock;

@@ -13,7 +13,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use crate::base::limits::HOST_NAME_MAX_BYTES;
 use crate::base::time::{Clock as _, Timestamp};
 use crate::base::{duration, moment, size};
-use crate::repo::choose::name::SnapshotName;
+use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::sys::clock::SystemClock;
 use crate::text::zone::Zone;
 
@@ -115,7 +115,7 @@ pub fn parse_subset(text: &str) -> Result<Subset, String> {
     }
 }
 
-/// The name of a snapshot; see `repo::choose`.
+/// The name of a snapshot; see `repo::snapshot::choose`.
 pub fn parse_snapshot(text: &str) -> Result<SnapshotName, String> {
     text.parse()
 }

@@ -11,7 +11,7 @@ use crate::remake;
 use crate::remake::salvage::Salvager;
 use crate::repo::open::Repository;
 use crate::repo::snapshot;
-use crate::repo::visible::Visibility;
+use crate::repo::validity::visible::Visibility;
 use crate::sys::clock::SystemClock;
 use crate::sys::parallel;
 

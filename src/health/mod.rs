@@ -33,5 +33,5 @@ pub mod screen;
 pub mod seen;
 
 #[cfg(test)]
-#[path = "../engine/repo/choose/fixture.rs"]
+#[path = "../engine/repo/snapshot/choose/fixture.rs"]
 pub mod snapshots;

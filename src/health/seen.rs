@@ -10,10 +10,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::time::Timestamp;
 use crate::notify::channel::percent;
-use crate::repo::choose::host_of;
 use crate::repo::hosts::members::Member;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::twins;
+use crate::repo::snapshot::choose::host_of;
+use crate::repo::snapshot::twins;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, fitting_name, read_bounded};
 
@@ -173,7 +173,7 @@ mod tests {
     use crate::health::snapshots::snapshot;
     use crate::repo::snapshot::Machine;
     use crate::repo::snapshot::Snapshot;
-    use crate::repo::twins;
+    use crate::repo::snapshot::twins;
 
     /// A backup of the job `home` on `web`, by the machine `id` that made its first one on day `since`.
     fn made(day: i64, id: &str, since: i64) -> Snapshot {

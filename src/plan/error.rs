@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::browse::error::BrowseError;
-use crate::repo::evidence::EvidenceError;
+use crate::repo::objects::evidence::EvidenceError;
 use crate::repo::snapshot::SnapshotError;
 use crate::restore::cold::ColdCounts;
 use crate::restore::error::RestoreError;

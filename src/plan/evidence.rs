@@ -1,7 +1,7 @@
 //! Stores signed copies of run records and journals in the repository, and checks local files against them.
 //!
 //! At the end of each session, the run's record and journal are stored as one object,
-//! `evidence/plans/<run>/<session>`, signed by the restorer's key slot (`repo::evidence`). The journal's
+//! `evidence/plans/<run>/<session>`, signed by the restorer's key slot (`repo::objects::evidence`). The journal's
 //! lines form a hash chain (`sys::journal`), and the record contains the last hash. Any changed, missing or
 //! extra line is therefore detected, both locally and in the repository; only somebody with a restorer's key
 //! can forge the history. If a foreign object already has a session's number, the next number is used.
@@ -18,7 +18,7 @@ use crate::plan::apply::log::Past;
 use crate::plan::apply::record::{self, RunRecord};
 use crate::plan::apply::{Context, keep};
 use crate::plan::error::PlanError;
-use crate::repo::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New, Verified};
+use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New, Verified};
 use crate::repo::open::Repository;
 use crate::store::key::Key;
 use crate::sys::journal::{self, Contents};

@@ -3,8 +3,8 @@
 use crate::base::monitor::Event;
 use crate::browse::reading::Reading;
 use crate::plan::safeguards::Safeguards;
-use crate::repo::attachment::Attachment;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::wal::authors::Reader;
 use crate::repo::wal::base::{Base, spans};
 use crate::repo::wal::error::WalError;

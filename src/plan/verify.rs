@@ -8,7 +8,7 @@ use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::SnapshotError;
-use crate::repo::visible;
+use crate::repo::validity::visible;
 use crate::system::action::Place;
 
 /// Lists what has changed since the plan was built; empty if the plan is still valid. If a run has started

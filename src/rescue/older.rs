@@ -5,8 +5,8 @@ use std::path::PathBuf;
 
 use crate::plan::error::PlanError;
 use crate::plan::forecast::Lost;
-use crate::repo::lookup::show;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::tree::lookup::show;
 use crate::rescue::context::Context;
 use crate::rescue::error::RescueError;
 use crate::rescue::jobs::Job;

@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
-use crate::repo::lookup::show;
+use crate::repo::tree::lookup::show;
 use crate::sys::exact_path::{ExactPath, bytes_of};
 use crate::text::format::seconds;
 

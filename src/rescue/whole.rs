@@ -2,9 +2,9 @@
 
 use crate::plan::build;
 use crate::plan::file::model::{Component, OnFailure};
-use crate::repo::attachment::{Attachment, KIND_DATABASE};
-use crate::repo::choose::{host_of, series};
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
+use crate::repo::snapshot::choose::{host_of, series};
 use crate::rescue::record::{Rehearsal, Tested, Verdict};
 use crate::sys::error::show_path;
 use crate::sys::exact_path::{ExactPath, bytes_of};

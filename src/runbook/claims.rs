@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::repo::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError};
+use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError};
 use crate::runbook::error::RunbookError;
 use crate::runbook::evidence::{Archive, number_of};
 use crate::store::key::Key;
@@ -197,9 +197,9 @@ mod tests {
     use crate::base::role::Role;
     use crate::base::time::Timestamp;
     use crate::repo::config::{ChunkerSpec, Config};
-    use crate::repo::evidence::{self, Audience, EVIDENCE_PREFIX};
-    use crate::repo::keyring::Keyring;
-    use crate::repo::slots::NewSlot;
+    use crate::repo::keys::keyring::Keyring;
+    use crate::repo::keys::slots::NewSlot;
+    use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX};
     use crate::runbook::error::RunbookError;
     use crate::runbook::evidence::Archive;
     use crate::runbook::memory::MemoryStore;

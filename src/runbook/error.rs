@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use crate::base::error_kind::ErrorKind;
-use crate::repo::evidence::EvidenceError;
+use crate::repo::objects::evidence::EvidenceError;
 use crate::sys::error::{SysError, show_path};
 use crate::sys::journal::JournalError;
 

@@ -15,9 +15,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::repo::certificate::Certificate;
-use crate::repo::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New, Verified};
-use crate::repo::keyring::Keyring;
+use crate::repo::keys::certificate::Certificate;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New, Verified};
 use crate::runbook::answer::{is_answer_id, leave};
 use crate::runbook::error::RunbookError;
 use crate::runbook::record::Answer;
@@ -270,9 +270,9 @@ mod tests {
     use crate::base::role::Role;
     use crate::base::time::Timestamp;
     use crate::repo::config::{ChunkerSpec, Config};
-    use crate::repo::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError};
-    use crate::repo::keyring::Keyring;
-    use crate::repo::slots::NewSlot;
+    use crate::repo::keys::keyring::Keyring;
+    use crate::repo::keys::slots::NewSlot;
+    use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError};
     use crate::runbook::claims::Claim;
     use crate::runbook::memory::MemoryStore;
     use crate::runbook::record::{Answer, Header, Mode, OperatorAction, Record, SCHEMA};

@@ -15,9 +15,9 @@ use serde::{Deserialize, Serialize};
 use crate::base::role::Role;
 use crate::base::saved;
 use crate::base::time::Timestamp;
-use crate::repo::evidence::{self, Audience, EvidenceError, New, RUNBOOKS_PREFIX};
-use crate::repo::keyring::Keyring;
-use crate::repo::noted;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::objects::evidence::{self, Audience, EvidenceError, New, RUNBOOKS_PREFIX};
+use crate::repo::objects::noted;
 use crate::repo::open::Repository;
 use crate::runbook::error::RunbookError;
 use crate::runbook::evidence::number_of;
@@ -216,7 +216,7 @@ mod tests {
     use super::{store, unknown};
     use crate::base::time::Timestamp;
     use crate::repo::config::ChunkerSpec;
-    use crate::repo::keyring::Keyring;
+    use crate::repo::keys::keyring::Keyring;
     use crate::runbook::memory::MemoryStore;
     use crate::store::client::Client;
 

@@ -15,9 +15,11 @@ use lifeboat::base::role::Role;
 use lifeboat::crypto::identities::IdentitySet;
 use lifeboat::crypto::prompts::{NoPrompts, Prompts};
 use lifeboat::filter::FilterOptions;
-use lifeboat::repo::attachment::{AttachedFile, Attachment, ContributeError, Contributor, Necessity, Sink};
 use lifeboat::repo::config::Config;
 use lifeboat::repo::open::{LocalPaths, Repository};
+use lifeboat::repo::snapshot::attachment::{
+    AttachedFile, Attachment, ContributeError, Contributor, Necessity, Sink,
+};
 use lifeboat::sources::catalogue::Leniency;
 use lifeboat::store;
 use lifeboat::store::client::Client;

@@ -1,6 +1,6 @@
 //! Nothing of a database server is left out of its dump or of a restore without a word.
 
-use lifeboat::repo::attachment::{AttachedFile, Attachment};
+use lifeboat::repo::snapshot::attachment::{AttachedFile, Attachment};
 use lifeboat::system::action::{Operation, Stdin};
 use lifeboat::system::database::manifest::Manifest;
 use lifeboat::system::database::restore::{Target, actions};

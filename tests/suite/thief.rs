@@ -19,7 +19,7 @@ use lifeboat::pack::reader::{chunk_id, pack_key};
 use lifeboat::pack::writer::PackWriter;
 use lifeboat::repo::config::Config;
 use lifeboat::repo::open::{LocalPaths, Repository};
-use lifeboat::repo::session::SessionError;
+use lifeboat::repo::snapshot::session::SessionError;
 use lifeboat::repo::snapshot::{self, Snapshot};
 use lifeboat::store::client::Client;
 use lifeboat::store::key::Key;

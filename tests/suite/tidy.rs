@@ -264,7 +264,7 @@ fn no_modules_import_each_other_in_a_circle() {
 fn nothing_goes_round_the_permit_to_delete() {
     let mut complaints = Vec::new();
     for source in sources("src").iter().filter(|source| source.floor_module() != Some("store")) {
-        let may_permit = source.name == "src/engine/repo/delete.rs";
+        let may_permit = source.name == "src/engine/repo/objects/delete.rs";
         let goes_round =
             |line: &str| line.contains("store().delete") || line.contains("DeletePermit") && !may_permit;
         let found = source.shipped().filter(|(_, line)| goes_round(line));

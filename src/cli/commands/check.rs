@@ -24,7 +24,7 @@ use crate::repo::census::take;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::remedy::{Remedy, Step};
-use crate::repo::remembered;
+use crate::repo::snapshot::remembered;
 use crate::store::replicas::compare::Comparison;
 use crate::store::replicas::compare::Depth;
 use crate::store::replicas::status::ReplicaState;

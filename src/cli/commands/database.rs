@@ -13,8 +13,8 @@ use crate::cli::commands::database::restore::RestoreArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
 use crate::cli::notifying::{self, Activity};
-use crate::repo::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
 
 /// Commands for database dumps.
 #[derive(Clone, Debug, clap::Subcommand)]

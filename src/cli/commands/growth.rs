@@ -13,9 +13,9 @@ use crate::cli::choosing::{FilterArgs, path_of};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::values::{parse_end, parse_snapshot, parse_time};
-use crate::repo::choose::name::SnapshotName;
-use crate::repo::lookup::show;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::name::SnapshotName;
+use crate::repo::tree::lookup::show;
 use crate::text::format;
 use crate::text::table::Table;
 

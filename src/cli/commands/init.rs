@@ -19,7 +19,7 @@ use crate::maintain::lock::versions::is_ours;
 use crate::repo::config::ConfigError;
 use crate::repo::init;
 use crate::repo::open::Repository;
-use crate::repo::pin::Known;
+use crate::repo::open::pin::Known;
 use crate::store::Store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;

@@ -14,7 +14,7 @@ use crate::cli::exit::{CommandResult, Failure};
 use crate::cli::secrets::{PassphraseSource, ask_new};
 use crate::cli::values::{Words, one_of, parse_host};
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
-use crate::repo::slots::name::is_label;
+use crate::repo::keys::slots::name::is_label;
 use crate::sys::file::read_text;
 
 const RECIPIENTS_MAX_BYTES: u64 = 1 << 20;

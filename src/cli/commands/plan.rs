@@ -18,7 +18,7 @@ use crate::cli::guarding::TrustedArg;
 use crate::cli::values::{Words, one_of, parse_secret, parse_snapshot};
 use crate::cli::warm_up::ColdArgs;
 use crate::plan::file::model::TargetKind;
-use crate::repo::choose::name::SnapshotName;
+use crate::repo::snapshot::choose::name::SnapshotName;
 
 /// Commands for plans.
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -11,8 +11,8 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
 use crate::cli::values::{parse_end, parse_snapshot};
 use crate::cli::{opening, replicas};
-use crate::repo::choose::name::SnapshotName;
-use crate::repo::forget::{DecisionKind, Decisions, New, decide};
+use crate::repo::snapshot::choose::name::SnapshotName;
+use crate::repo::validity::forget::{DecisionKind, Decisions, New, decide};
 use crate::sys::clock::SystemClock;
 use crate::text::format;
 

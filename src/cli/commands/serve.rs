@@ -9,7 +9,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::values::{Words, one_of, parse_host, parse_size};
-use crate::repo::rights;
+use crate::repo::keys::rights;
 use crate::store::serve::access::Access;
 use crate::store::serve::quota::Quota;
 use crate::store::serve::server::Service;

@@ -37,7 +37,7 @@ use crate::cli::global::GlobalArgs;
 use crate::cli::joining::Invitation;
 use crate::cli::secrets::{OtherKeys, ask_new};
 use crate::cli::{health, opening, stating};
-use crate::repo::session::Session;
+use crate::repo::snapshot::session::Session;
 use crate::sys::clock::SystemClock;
 use crate::sys::terminal;
 use crate::text::escape;

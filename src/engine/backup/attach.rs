@@ -1,7 +1,7 @@
 //! Stores attachments: each contributor in turn puts its files below `/.lifeboat`.
 //!
 //! They are stored before the walk, so that files in the snapshot are never older than the dumps that refer
-//! to them. This module knows nothing about the kinds of attachment: see `repo::attachment`.
+//! to them. This module knows nothing about the kinds of attachment: see `repo::snapshot::attachment`.
 
 use std::collections::BTreeMap;
 use std::io::{self, Read};
@@ -10,11 +10,11 @@ use crate::backup::error::BackupError;
 use crate::backup::feeder::{FeedError, Feeder};
 use crate::backup::notes::Notes;
 use crate::base::monitor::Interrupt;
-use crate::repo::attachment::{
+use crate::repo::snapshot::attachment::{
     AttachedFile, Attachment, Contributor, DIRECTORY, Necessity, Sink, names_below,
 };
-use crate::repo::sqlite::dumped_files;
 use crate::repo::tree::Entry;
+use crate::repo::tree::sqlite::dumped_files;
 
 #[derive(Debug, Default)]
 pub struct Attached {

@@ -12,7 +12,7 @@ use crate::backup::options::{BackupOptions, Source};
 use crate::backup::roots::{Sources, resolve};
 use crate::backup::stream;
 use crate::filter::Filter;
-use crate::repo::attachment::{Contributor, DIRECTORY};
+use crate::repo::snapshot::attachment::{Contributor, DIRECTORY};
 use crate::repo::snapshot::{Statistics, Suspicion};
 use crate::sources::root::RootNode;
 use crate::sources::walk::Redirects;

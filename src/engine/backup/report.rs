@@ -4,9 +4,9 @@ use serde::Serialize;
 
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::time::Timestamp;
-use crate::repo::attachment::Attachment;
-use crate::repo::live_servers::LiveServer;
 use crate::repo::snapshot::Statistics;
+use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::tree::live_servers::LiveServer;
 
 /// Maximum number of warnings kept in the report. All are counted, and shown as they occur.
 pub const WARNINGS_KEPT: usize = 1000;

@@ -5,7 +5,7 @@ use crate::backup::error::BackupError;
 use crate::backup::options::BackupOptions;
 use crate::backup::report::BackupReport;
 use crate::base::monitor::Event;
-use crate::repo::session;
+use crate::repo::snapshot::session;
 
 /// Repeats `attempt`, which prepares the sources and calls `run::backup`, until its snapshot is valid. A
 /// stream that cannot be read again is not repeated. An error of the preparation, the outer one, ends the

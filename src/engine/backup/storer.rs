@@ -24,7 +24,7 @@ use crate::index::segment::SegmentRows;
 use crate::index::session::SessionChunks;
 use crate::pack::directory::Directory;
 use crate::repo::read::IndexedRepository;
-use crate::repo::session::Session;
+use crate::repo::snapshot::session::Session;
 use crate::store::client::Pending;
 
 /// Maximum concurrent pack uploads. For a remote store, each pack is held in memory.

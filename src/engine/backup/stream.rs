@@ -8,7 +8,7 @@ use crate::backup::error::BackupError;
 use crate::backup::feeder::{FeedError, Feeder};
 use crate::backup::options::{BackupOptions, Source};
 use crate::base::monitor::Interrupt;
-use crate::repo::attachment::is_name;
+use crate::repo::snapshot::attachment::is_name;
 use crate::repo::tree::Entry;
 use crate::sys::command::Invocation;
 use crate::sys::dialogue::{Dialogue, PatientStdin};

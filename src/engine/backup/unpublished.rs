@@ -19,9 +19,9 @@ use crate::index::rows::PackRow;
 use crate::index::segment::{self, Segment, SegmentHeader, SegmentRows};
 use crate::pack::directory::Directory;
 use crate::pack::reader::pack_key;
+use crate::repo::keys::publisher::verify_segment;
 use crate::repo::open::Repository;
-use crate::repo::publisher::verify_segment;
-use crate::repo::session::Session;
+use crate::repo::snapshot::session::Session;
 
 /// The folder in the cache, with one folder for each session.
 const FOLDER: &str = "unpublished";

@@ -11,9 +11,9 @@ use crate::browse::reading::{Reading, root_of};
 use crate::browse::row::kind_word;
 use crate::browse::stream::{self, Output};
 use crate::browse::walk::look_up;
-use crate::repo::lookup::show;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::sqlite::{LOG_HEADER_BYTES, LOGS, is_log};
+use crate::repo::tree::lookup::show;
+use crate::repo::tree::sqlite::{LOG_HEADER_BYTES, LOGS, is_log};
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
 /// Writes the contents of the file `path` in `snapshot` to `out`, and returns its entry. The entry's `fault`

@@ -10,14 +10,14 @@ use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::walk::look_up;
-use crate::repo::choose::name::{Base, Filter, SnapshotName};
-use crate::repo::choose::{self, Chosen, SnapshotList, Unreadable};
-use crate::repo::lookup::Shortcut;
+use crate::repo::snapshot::choose::name::{Base, Filter, SnapshotName};
+use crate::repo::snapshot::choose::{self, Chosen, SnapshotList, Unreadable};
 use crate::repo::snapshot::{Snapshot, SnapshotError};
 use crate::repo::tree::EntryKind;
+use crate::repo::tree::lookup::Shortcut;
 use crate::sys::exact_path::bytes_of;
 
-/// Like `repo::choose`, but skips snapshots whose root is unreadable, unless `name` is an id.
+/// Like `repo::snapshot::choose`, but skips snapshots whose root is unreadable, unless `name` is an id.
 pub fn choose(
     reading: &Reading<'_>,
     name: &SnapshotName,

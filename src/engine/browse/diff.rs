@@ -14,9 +14,9 @@ use crate::browse::path::{SnapPath, push};
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::row::encode_path;
 use crate::browse::walk::{Unreadable, look_up};
-use crate::repo::attachment::DIRECTORY;
-use crate::repo::lookup::show;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::DIRECTORY;
+use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 use crate::sources::scanned::{Next, Ticket};
 

@@ -20,9 +20,9 @@ use crate::browse::reading::{Reading, root_of};
 use crate::browse::stream::{self, Feeder, Output};
 use crate::browse::tar_header::{end_blocks, member_header, padding_len};
 use crate::browse::walk::{Step, TolerantVisitor, Unreadable, look_up, walk};
-use crate::repo::links::{FileIdentity, identity};
-use crate::repo::lookup::show;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::tree::links::{FileIdentity, identity};
+use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
 const DUMP_SCHEMA: &str = "lifeboat.dump/1";

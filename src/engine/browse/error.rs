@@ -4,9 +4,9 @@ use std::io;
 use std::sync::Arc;
 
 use crate::base::error_kind::ErrorKind;
-use crate::repo::lookup::instead;
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::SnapshotError;
+use crate::repo::tree::lookup::instead;
 use crate::store::error::StoreError;
 use crate::sys::error::SysError;
 

@@ -13,8 +13,8 @@ use crate::browse::error::BrowseError;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
 use crate::browse::walk::{Unreadable, look_up};
-use crate::repo::choose::{host_of, series};
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::{host_of, series};
 use crate::repo::tree::{Entry, EntryKind};
 use crate::sys::parallel;
 

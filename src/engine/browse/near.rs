@@ -1,6 +1,6 @@
 //! Suggestions for a search without results: paths with similar names.
 
-use crate::repo::lookup::show;
+use crate::repo::tree::lookup::show;
 use crate::text::similar::{SIMILARITY_MIN, plain, similarity};
 
 /// Maximum number of paths suggested.

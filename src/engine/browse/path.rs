@@ -3,7 +3,7 @@
 use std::fmt;
 
 use crate::browse::error::BrowseError;
-use crate::repo::lookup::show;
+use crate::repo::tree::lookup::show;
 
 /// A path in a snapshot, as its components from the root down. The root is the empty list.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -5,9 +5,9 @@ use std::sync::Arc;
 use crate::base::ids::ChunkId;
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::browse::error::BrowseError;
-use crate::repo::lookup::show;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::{Snapshot, SnapshotError};
+use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, Entry};
 
 #[derive(Clone, Copy)]

@@ -7,7 +7,7 @@ use crate::base::limits;
 use crate::browse::error::BrowseError;
 use crate::browse::path::{SnapPath, push};
 use crate::browse::reading::Reading;
-use crate::repo::lookup::{self, LookupError, Missing, instead, show};
+use crate::repo::tree::lookup::{self, LookupError, Missing, instead, show};
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
 /// How the walk continues after an entry.

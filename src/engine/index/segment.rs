@@ -30,7 +30,7 @@ pub struct SegmentHeader<C = serde_json::Value> {
     pub number: u32,
     /// Hash of the session's previous segment; `None` for the first.
     pub previous: Option<ObjectHash>,
-    /// The host's certificate, as defined by `repo::certificate`.
+    /// The host's certificate, as defined by `repo::keys::certificate`.
     pub certificate: C,
     /// For merged segments: the certificate of the key that published the packs.
     #[serde(default, skip_serializing_if = "Option::is_none")]

@@ -17,16 +17,19 @@ use crate::pack::reader::{pack_key, pack_name};
 use crate::repo::census::clearance::{Clearance, Revoked};
 use crate::repo::census::{Standing, take};
 use crate::repo::config::generations;
-use crate::repo::forget::{self, DecisionKind};
+use crate::repo::keys::rotate;
+use crate::repo::keys::slots::certificates::is_renewal;
+use crate::repo::keys::slots::is_removed;
+use crate::repo::objects::spare;
 use crate::repo::open::Repository;
-use crate::repo::session::SESSIONS_PREFIX;
-use crate::repo::slots::certificates::is_renewal;
-use crate::repo::slots::is_removed;
+use crate::repo::open::survey::Survey;
+use crate::repo::snapshot::session::SESSIONS_PREFIX;
 use crate::repo::snapshot::{self, Snapshot, snapshot_key};
-use crate::repo::survey::Survey;
-use crate::repo::visible::Visibility;
+use crate::repo::validity::epoch_store;
+use crate::repo::validity::forget::{self, DecisionKind};
+use crate::repo::validity::visible::Visibility;
 use crate::repo::wal::log::Log;
-use crate::repo::{epoch_store, layout, rotate, spare, wal};
+use crate::repo::{layout, wal};
 use crate::sys::clock::SystemClock;
 
 /// Object keys by verdict. An object that cannot be classified is in neither set.

@@ -4,7 +4,7 @@
 //! The writer of a segment vouches for its contents, so each pack is read completely and every chunk
 //! compared with its id before the pack is added. That needs a restorer's key.
 //!
-//! A repair destroys nothing: what it replaces is kept aside (`repo::aside`).
+//! A repair destroys nothing: what it replaces is kept aside (`repo::objects::aside`).
 
 pub mod small;
 
@@ -25,11 +25,11 @@ use crate::maintain::collect::segments::{self, Sound};
 use crate::pack::directory::Directory;
 use crate::pack::reader::pack_key;
 use crate::repo::census::clearance::KeptAside;
-use crate::repo::damage::BadPack;
-use crate::repo::epoch_store;
+use crate::repo::open::survey::{Survey, gone_packs};
 use crate::repo::open::{OpenError, Repository};
+use crate::repo::read::damage::BadPack;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
-use crate::repo::survey::{Survey, gone_packs};
+use crate::repo::validity::epoch_store;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 

@@ -10,11 +10,11 @@
 use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::maintain::collect::error::CollectError;
-use crate::repo::epoch::{self, Epoch, record_key};
-use crate::repo::epoch_store::{self, EpochError, Newest};
 use crate::repo::open::Repository;
 use crate::repo::snapshot;
-use crate::repo::visible::Visibility;
+use crate::repo::validity::epoch::{self, Epoch, record_key};
+use crate::repo::validity::epoch_store::{self, EpochError, Newest};
+use crate::repo::validity::visible::Visibility;
 
 /// A damaged record this far above every known one is junk, and following it would use up the numbers.
 const LEAP_MAX: u64 = 1_000_000;

@@ -16,8 +16,8 @@ use crate::mount::lock;
 use crate::mount::lru::Lru;
 use crate::mount::source::{Source, Unread};
 use crate::mount::trees::{Dir, Trees};
-use crate::repo::extents::{Extents, MISFIT};
 use crate::repo::read::IndexedRepository;
+use crate::repo::read::extents::{Extents, MISFIT};
 use crate::repo::tree::Entry;
 use crate::sys::parallel;
 

@@ -7,10 +7,10 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::mount::lock;
 use crate::mount::source::Unread;
-use crate::repo::lookup::show;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::SnapshotError;
-use crate::repo::visible;
+use crate::repo::tree::lookup::show;
+use crate::repo::validity::visible;
 
 /// How many findings are named.
 const NAMED_MAX: usize = 1000;

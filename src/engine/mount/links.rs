@@ -11,7 +11,7 @@ use std::time::Duration;
 use crate::mount::errand::Errand;
 use crate::mount::source::Source;
 use crate::mount::trees::Top;
-use crate::repo::links::{FileIdentity, identity};
+use crate::repo::tree::links::{FileIdentity, identity};
 use crate::repo::tree::{ChunkList, Entry, EntryKind, decode_entry, entry_lines};
 
 /// How long the first listing waits for the count.

@@ -29,9 +29,9 @@ use crate::base::monitor::Interrupt;
 use crate::mount::fuse::Connection;
 use crate::mount::source::Source;
 use crate::mount::view::View;
-use crate::repo::choose::name::Filter;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::name::Filter;
 use crate::repo::tree::Entry;
 use crate::sys::error::SysError;
 

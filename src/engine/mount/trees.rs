@@ -13,8 +13,8 @@ use crate::mount::inodes::Key;
 use crate::mount::lock;
 use crate::mount::lru::Lru;
 use crate::mount::source::{Source, Unread};
-use crate::repo::links::FileIdentity;
 use crate::repo::read::ReadError;
+use crate::repo::tree::links::FileIdentity;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, TreeError, decode_entry, encode_entry, entry_lines};
 use crate::sys::process;
 

@@ -15,7 +15,7 @@ use crate::mount::shelves::{Item, LATEST, Shelves};
 use crate::mount::source::{Source, Unread};
 use crate::mount::trees::{Dir, Tree, Trees, made_up};
 use crate::mount::{Ended, Shown, lock};
-use crate::repo::links::identity;
+use crate::repo::tree::links::identity;
 use crate::repo::tree::{Entry, EntryKind};
 
 /// Why a question has no answer.

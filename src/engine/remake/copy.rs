@@ -27,15 +27,15 @@ use crate::remake::rebuild::{Losses, Rebuild};
 use crate::remake::sink::with_sink;
 use crate::remake::source::{Reference, Reuse, Walk};
 use crate::remake::target::Target;
-use crate::repo::attachment::Attachment;
-use crate::repo::author::is_known;
-use crate::repo::choose::series;
-use crate::repo::forget::Decisions;
+use crate::repo::keys::author::is_known;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
+use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::snapshot::choose::series;
 use crate::repo::snapshot::{self, Origin, RootChunks, Snapshot};
 use crate::repo::tree::ChunkList;
-use crate::repo::visible::Visibility;
+use crate::repo::validity::forget::Decisions;
+use crate::repo::validity::visible::Visibility;
 
 /// The result for one snapshot.
 #[derive(Clone, Debug, PartialEq, Serialize)]

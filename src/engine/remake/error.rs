@@ -5,12 +5,12 @@ use crate::base::error_kind::ErrorKind;
 use crate::browse::error::BrowseError;
 use crate::filter::FilterError;
 use crate::remake::import::error::ImportError;
-use crate::repo::chain::ChainError;
-use crate::repo::epoch_store::EpochError;
-use crate::repo::forget::DecisionError;
 use crate::repo::open::OpenError;
-use crate::repo::session::SessionError;
 use crate::repo::snapshot::SnapshotError;
+use crate::repo::snapshot::chain::ChainError;
+use crate::repo::snapshot::session::SessionError;
+use crate::repo::validity::epoch_store::EpochError;
+use crate::repo::validity::forget::DecisionError;
 
 /// No new snapshot was created. The old ones are unchanged.
 #[derive(Debug, thiserror::Error)]

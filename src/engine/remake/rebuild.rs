@@ -11,9 +11,9 @@ use crate::remake::contents::{Contents, Unusable};
 use crate::remake::error::RemakeError;
 use crate::remake::sink::Sink;
 use crate::remake::source::Mark;
-use crate::repo::attachment;
-use crate::repo::lookup::show;
 use crate::repo::read::{IndexedRepository, ReadError};
+use crate::repo::snapshot::attachment;
+use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, Entry, LOST_DIRECTORY, LeftOut, TreeError, encode_entry};
 
 /// Maximum losses listed by name; the rest are only counted.

@@ -17,10 +17,10 @@ use crate::remake::Context;
 use crate::remake::error::RemakeError;
 use crate::remake::sink::with_sink;
 use crate::remake::target::Target;
-use crate::repo::attachment::{Attachment, DIRECTORY};
-use crate::repo::author::is_known;
-use crate::repo::lookup::show;
+use crate::repo::keys::author::is_known;
+use crate::repo::snapshot::attachment::{Attachment, DIRECTORY};
 use crate::repo::snapshot::{RootChunks, Snapshot, Statistics};
+use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut, encode_entry};
 
 /// Maximum paths listed per snapshot; the rest are only counted.

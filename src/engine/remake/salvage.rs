@@ -19,12 +19,12 @@ use crate::remake::error::RemakeError;
 use crate::remake::rebuild::{Loss, Losses};
 use crate::remake::source::{Reuse, Walk, readable_len};
 use crate::remake::target::Target;
-use crate::repo::author::is_known;
-use crate::repo::forget::{DecisionKind, Decisions, decide};
-use crate::repo::lookup::show;
+use crate::repo::keys::author::is_known;
 use crate::repo::snapshot::{RootChunks, Snapshot};
+use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, EntryKind, LOST_DIRECTORY};
-use crate::repo::visible::{Return, Visibility};
+use crate::repo::validity::forget::{DecisionKind, Decisions, decide};
+use crate::repo::validity::visible::{Return, Visibility};
 
 pub struct Salvager<'a> {
     reading: &'a Reading<'a>,

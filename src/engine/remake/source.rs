@@ -13,8 +13,8 @@ use crate::browse::error::BrowseError;
 use crate::browse::reading::{Reading, at};
 use crate::browse::stream::Feeder;
 use crate::remake::target::Place;
-use crate::repo::lookup::show;
 use crate::repo::read::{IndexedRepository, ReadError};
+use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
 
 /// One step of the walk. The chunks of a file follow its mark.

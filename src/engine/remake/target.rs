@@ -10,12 +10,12 @@ use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::remake::Context;
 use crate::remake::error::RemakeError;
-use crate::repo::chain::Chain;
-use crate::repo::forget::{Decisions, New, decide};
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
-use crate::repo::session::{Session, until_valid};
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::chain::Chain;
+use crate::repo::snapshot::session::{Session, until_valid};
+use crate::repo::validity::forget::{Decisions, New, decide};
 
 pub struct Target<'a> {
     repository: Repository,

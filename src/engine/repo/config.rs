@@ -23,7 +23,7 @@ use crate::crypto::sign::{PublicKey, SigningKey, signature_from_text, signature_
 use crate::crypto::x25519::Recipient;
 use crate::repo::config::site::{Site, recognise};
 use crate::repo::layout::{CONFIG_KEY, KEYS_PREFIX};
-use crate::repo::spare;
+use crate::repo::objects::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -355,7 +355,7 @@ mod tests {
     use crate::base::error_kind::ErrorKind;
     use crate::base::time::Timestamp;
     use crate::crypto::sign::{SigningKey, signature_to_text};
-    use crate::repo::keyring::Keyring;
+    use crate::repo::keys::keyring::Keyring;
     use crate::repo::layout::CONFIG_KEY;
     use crate::store::client::Client;
     use crate::store::key::Key;
@@ -484,7 +484,7 @@ mod tests {
         assert!(matches!(config.create(&client, &root), Err(ConfigError::Exists { .. })));
         store.overwrite(&Key::new(CONFIG_KEY).unwrap(), vec![b'x'; 2 << 20]);
         assert_eq!(Config::load(&client).unwrap(), config, "its spare copy is intact");
-        client.delete(&crate::repo::spare::spare_key(&super::config_key()).unwrap()).unwrap();
+        client.delete(&crate::repo::objects::spare::spare_key(&super::config_key()).unwrap()).unwrap();
         assert_eq!(Config::load(&client).unwrap_err().kind(), ErrorKind::Damage);
     }
 }

@@ -7,7 +7,7 @@ pub const KEYS_PREFIX: &str = "keys/";
 pub const DECISIONS_PREFIX: &str = "decisions/";
 /// Notes about hosts; see `repo::hosts::notes`.
 pub const HOSTS_PREFIX: &str = "hosts/";
-/// What `repair` has replaced; see `repo::aside`.
+/// What `repair` has replaced; see `repo::objects::aside`.
 pub const ASIDE_PREFIX: &str = "aside/";
 
 /// Sanitises a host name for use in an object key: invalid characters become `_`.

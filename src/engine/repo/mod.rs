@@ -1,55 +1,19 @@
 //! Floor 5: the repository: config, keys, sessions, snapshots, trees. Its format is in docs/FORMAT.md.
 
-pub mod aside;
-pub mod attachment;
-pub mod author;
 pub mod census;
-pub mod certificate;
-pub mod chain;
-pub mod choose;
-pub mod clock;
-pub mod cold;
 pub mod config;
-pub mod copies;
-pub mod damage;
-mod delete;
 pub mod early;
-pub mod epoch;
-pub mod epoch_store;
-pub mod evidence;
-pub mod extents;
-pub mod forget;
-pub mod heads;
 pub mod hosts;
 pub mod init;
-pub mod keyring;
+pub mod keys;
 pub mod layout;
-pub mod leftovers;
-pub mod links;
-pub mod live_servers;
-pub mod lookup;
-pub mod noted;
+pub mod objects;
 pub mod open;
-pub mod pin;
-pub mod prefetch;
-pub mod publisher;
 pub mod read;
-pub mod record;
 pub mod remedy;
-pub mod remembered;
-pub mod revoke;
-pub mod rights;
-pub mod rotate;
-pub mod session;
-pub mod slots;
 pub mod snapshot;
-pub mod spare;
-pub mod sqlite;
-pub mod survey;
 pub mod tree;
-pub mod twins;
-pub mod verified;
-pub mod visible;
+pub mod validity;
 pub mod wal;
 
 #[cfg(test)]

@@ -2,6 +2,10 @@
 //!
 //! Each stage is its own type, so a call that needs the index does not compile without one.
 
+pub mod pin;
+pub mod prefetch;
+pub mod survey;
+
 use std::collections::HashMap;
 use std::path::{Path, PathBuf};
 
@@ -15,15 +19,15 @@ use crate::crypto::identities::IdentitySet;
 use crate::index::error::IndexError;
 use crate::pack::reader::pack_name;
 use crate::repo::config::{Config, ConfigError, RepositoryId};
-use crate::repo::epoch::Epoch;
-use crate::repo::epoch_store::{self, EpochError};
-use crate::repo::keyring::Keyring;
-use crate::repo::pin::{Known, PinError};
-use crate::repo::session::SessionError;
-use crate::repo::slots::SlotError;
-use crate::repo::slots::open::{SlotPreference, open_any};
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::keys::slots::SlotError;
+use crate::repo::keys::slots::open::{SlotPreference, open_any};
+use crate::repo::open::pin::{Known, PinError};
 use crate::repo::snapshot::Machine;
-use crate::repo::twins;
+use crate::repo::snapshot::session::SessionError;
+use crate::repo::snapshot::twins;
+use crate::repo::validity::epoch::Epoch;
+use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::sys::file::create_private_dir;

@@ -4,9 +4,13 @@
 
 mod ahead;
 mod cache;
+pub mod cold;
+pub mod damage;
+pub mod extents;
 mod salvage;
 mod search;
 mod spans;
+pub mod verified;
 
 use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
@@ -24,11 +28,11 @@ use crate::index::cache::Index;
 use crate::index::error::IndexError;
 use crate::index::rows::{Location, PackRow};
 use crate::pack::reader::{PackError, PackReader, chunk_id, pack_key};
-use crate::repo::damage::KnownDamage;
-use crate::repo::keyring::KeyError;
+use crate::repo::keys::keyring::KeyError;
 use crate::repo::open::Repository;
 use crate::repo::read::ahead::ReadAhead;
 use crate::repo::read::cache::BlockCache;
+use crate::repo::read::damage::KnownDamage;
 use crate::repo::tree::{self, ChunkList, Entry, LeftOut, TreeError};
 use crate::store::error::StoreError;
 use crate::store::key::Key;

@@ -1,5 +1,13 @@
 //! Snapshots: the records of backups. A backup commits only by creating its snapshot.
 
+pub mod attachment;
+pub mod chain;
+pub mod choose;
+pub mod clock;
+pub mod remembered;
+pub mod session;
+pub mod twins;
+
 use std::cell::Cell;
 use std::collections::{HashMap, HashSet};
 use std::error::Error as _;
@@ -14,14 +22,14 @@ use crate::base::limits;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::crypto::error::CryptoError;
-use crate::repo::attachment::Attachment;
-use crate::repo::certificate::Certificate;
 use crate::repo::config::RepositoryId;
-use crate::repo::forget::DecisionError;
-use crate::repo::keyring::{KeyError, Keyring};
+use crate::repo::keys::certificate::Certificate;
+use crate::repo::keys::keyring::{KeyError, Keyring};
 use crate::repo::layout::host_for_key;
-use crate::repo::record::{self, RecordError};
+use crate::repo::objects::record::{self, RecordError};
+use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::tree::{ChunkList, encode_id, parse_id};
+use crate::repo::validity::forget::DecisionError;
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::error::StoreError;

@@ -10,6 +10,10 @@
 
 mod decoder;
 mod left_out;
+pub mod links;
+pub mod live_servers;
+pub mod lookup;
+pub mod sqlite;
 
 use std::io::BufRead as _;
 

@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::{Interrupt, Monitor};
-use crate::repo::extents::Extents;
+use crate::repo::read::extents::Extents;
 use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::tree::Entry;
 use crate::restore::guard::{Guards, Refusal};

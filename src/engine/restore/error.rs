@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use crate::base::error_kind::ErrorKind;
 use crate::filter::FilterError;
-use crate::repo::lookup::Missing;
+use crate::repo::tree::lookup::Missing;
 use crate::restore::cold::ColdCounts;
 use crate::restore::guard::Refusal;
 use crate::restore::source::SourceError;

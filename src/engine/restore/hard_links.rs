@@ -8,7 +8,7 @@
 use std::collections::{HashMap, HashSet};
 
 use crate::base::limits;
-use crate::repo::links::{FileIdentity, identity};
+use crate::repo::tree::links::{FileIdentity, identity};
 use crate::repo::tree::{ChunkList, EntryKind};
 use crate::restore::items::{Action, ITEMS_MAX};
 use crate::restore::options::Selection;

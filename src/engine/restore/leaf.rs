@@ -6,7 +6,7 @@ use std::os::unix::ffi::OsStringExt as _;
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::ids::ChunkId;
 use crate::base::limits;
-use crate::repo::links::identity;
+use crate::repo::tree::links::identity;
 use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::device;
 use crate::restore::error::RestoreError;

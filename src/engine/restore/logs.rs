@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 
 use crate::base::ids::ChunkId;
-use crate::repo::sqlite::{LOGS, is_log, main_of};
+use crate::repo::tree::sqlite::{LOGS, is_log, main_of};
 use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::items::{Action, ROOT};
 use crate::restore::run::Run;

@@ -10,8 +10,8 @@ use std::io::Read as _;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
-use crate::repo::sqlite::{LOG_HEADER_BYTES, is_log, main_of};
 use crate::repo::tree::EntryKind;
+use crate::repo::tree::sqlite::{LOG_HEADER_BYTES, is_log, main_of};
 use crate::restore::error::InUse;
 use crate::restore::items::Action;
 use crate::restore::plan::RestorePlan;

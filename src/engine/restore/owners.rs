@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::repo::lookup::look_up;
+use crate::repo::tree::lookup::look_up;
 use crate::restore::error::RestoreError;
 use crate::restore::items::Owner;
 use crate::restore::options::{OwnerMode, OwnerPolicy};

@@ -6,7 +6,7 @@
 
 use std::ops::Bound;
 
-use crate::repo::lookup::{Found as Place, LookupError, Shortcut, look_up};
+use crate::repo::tree::lookup::{Found as Place, LookupError, Shortcut, look_up};
 use crate::repo::tree::{Entry, EntryKind, LeftOut};
 use crate::restore::error::RestoreError;
 use crate::restore::items::ROOT;

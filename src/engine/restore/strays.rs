@@ -8,8 +8,8 @@
 
 use crate::base::error_kind::chain;
 use crate::filter::{DirFilter, IGNORE_FILE};
-use crate::repo::sqlite::main_of;
 use crate::repo::tree::LeftOut;
+use crate::repo::tree::sqlite::main_of;
 use crate::restore::error::RestoreError;
 use crate::restore::items::Deletion;
 use crate::restore::listing::Listing;

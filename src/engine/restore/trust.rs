@@ -4,7 +4,7 @@
 //! whatever would give its author power over this machine needs the user's consent: devices, setuid and
 //! setgid bits, capabilities, and dumps, which run programs when they are loaded.
 
-use crate::repo::author;
+use crate::repo::keys::author;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind};

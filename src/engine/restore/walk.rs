@@ -10,7 +10,7 @@ use crate::base::error_kind::chain;
 use crate::base::ids::PackName;
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::filter::{DirFilter, Filter};
-use crate::repo::links::FileIdentity;
+use crate::repo::tree::links::FileIdentity;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 use crate::restore::error::RestoreError;
 use crate::restore::items::{Action, Deletion, Items, ROOT, Respelling, is_device};

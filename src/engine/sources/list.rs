@@ -10,7 +10,7 @@ use std::sync::Arc;
 use crate::base::limits;
 use crate::base::time::Clock as _;
 use crate::filter::{DirFilter, Reason};
-use crate::repo::attachment::DIRECTORY;
+use crate::repo::snapshot::attachment::DIRECTORY;
 use crate::sources::folder::{Folder, reopen};
 use crate::sources::root::RootNode;
 use crate::sources::scanned::{DirKind, Found, Named, Next, Request, SLACK_MAX, Scanned, Ticket};

@@ -72,7 +72,7 @@ impl GracePeriod {
     }
 }
 
-/// The right to delete objects. Only a private type of `repo::delete` has it.
+/// The right to delete objects. Only a private type of `repo::objects::delete` has it.
 pub(crate) trait DeletePermit {}
 
 impl Client {
@@ -199,7 +199,7 @@ impl Client {
         }
     }
 
-    /// Deletes `keys` in any order; `repo::delete` holds the permit.
+    /// Deletes `keys` in any order; `repo::objects::delete` holds the permit.
     pub(crate) fn delete_permitted(&self, _: impl DeletePermit, keys: &[Key]) -> Result<(), StoreError> {
         keys.iter().for_each(|key| self.prefetch.outdate(key));
         match keys {

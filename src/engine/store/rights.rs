@@ -1,4 +1,4 @@
-//! What a client may do with which objects. `repo::rights` says what each role gets.
+//! What a client may do with which objects. `repo::keys::rights` says what each role gets.
 //!
 //! Patterns mean what they mean in an IAM policy, so that a bucket and `lifeboat serve` decide alike.
 

@@ -4,7 +4,7 @@
 //! all those fields. `append` returns once the line is durable. An incomplete last line after a crash was
 //! never acknowledged, and is removed when the journal is reopened. Any other inconsistency is tampering or
 //! damage, and is reported with its line number. Anyone who can write the file could recompute the hashes or
-//! truncate it, so run records are signed as well (`repo::evidence`).
+//! truncate it, so run records are signed as well (`repo::objects::evidence`).
 //!
 //! Bodies are opaque to this module. Plans and runbooks share it, but not the logic above it: they differ in
 //! how they retry, what they do about surviving processes, and how they store evidence.

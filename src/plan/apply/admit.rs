@@ -12,7 +12,7 @@ use crate::plan::files;
 use crate::plan::load::Loader;
 use crate::plan::safeguards::power_of;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::visible;
+use crate::repo::validity::visible;
 use crate::restore::guard::Refusal;
 use crate::restore::repository::origin_of;
 use crate::system::action::Stage;

@@ -14,7 +14,7 @@ use crate::plan::error::StepError;
 use crate::plan::files::reading;
 use crate::plan::load::{Inherited, LoadError, Surroundings};
 use crate::repo::snapshot::Snapshot;
-use crate::repo::visible;
+use crate::repo::validity::visible;
 use crate::sys::command::{Cut, Finished, Input, Invocation};
 use crate::sys::process::with_variables;
 use crate::system::action::{CommandLine, Stdin};

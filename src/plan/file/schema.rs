@@ -1,7 +1,7 @@
 //! Every key of a plan file. Used for validation and for the manual page lifeboat-plan-file(5).
 
 use crate::plan::file::model::{DiskName, SCHEMA};
-use crate::repo::choose::name::SnapshotName;
+use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::schema::values::{command, pattern};
 use crate::schema::{Field, Kind, PATTERNS, Variant, field, former, required, variant};
 use crate::sys::exact_path::ExactPath;

@@ -9,8 +9,8 @@ use std::path::Path;
 use crate::plan::file::model::{Component, OnFailure, TargetKind, Words};
 use crate::plan::file::render::{Table, quoted};
 use crate::plan::init::{Context, Draft};
-use crate::repo::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
 use crate::text::escape;
 
 /// Creates an empty cluster in the directory `$1`, which may already contain settings.

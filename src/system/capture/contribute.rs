@@ -1,7 +1,7 @@
 //! The captured state as an attachment: `/.lifeboat/system`.
 
 use crate::base::monitor::{Interrupt, Silent};
-use crate::repo::attachment::{
+use crate::repo::snapshot::attachment::{
     AttachedFile, Attachment, ContributeError, Contributor, KIND_SYSTEM, Necessity, Sink,
 };
 use crate::system::capture::{Options, capture};

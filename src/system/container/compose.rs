@@ -7,7 +7,7 @@ use std::fs;
 use std::os::unix::fs::FileTypeExt as _;
 use std::path::{Path, PathBuf};
 
-use crate::repo::live_servers::Family;
+use crate::repo::tree::live_servers::Family;
 use crate::system::container::{ContainerError, first};
 use crate::system::model::containers::Container;
 

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use serde::Deserialize;
 
-use crate::repo::attachment::ContributeError;
+use crate::repo::snapshot::attachment::ContributeError;
 use crate::sys::command::Invocation;
 use crate::system::database::client::Source;
 use crate::system::database::postgres::psql;

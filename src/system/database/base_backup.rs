@@ -7,7 +7,7 @@
 //! duration of the backup (`wal_keep_size`, or a slot); otherwise `pg_basebackup` fails with an error. The
 //! user needs the replication privilege.
 
-use crate::repo::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::repo::wal::base;
 use crate::system::database::caveats;
 use crate::system::database::client::{Source, fault, file};

@@ -10,7 +10,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use crate::base::monitor::Interrupt;
-use crate::repo::attachment::{AttachedFile, ContributeError, Sink};
+use crate::repo::snapshot::attachment::{AttachedFile, ContributeError, Sink};
 use crate::sys::command::{Input, Invocation};
 use crate::sys::dialogue::Dialogue;
 use crate::sys::error::SysError;

@@ -2,7 +2,7 @@
 //!
 //! The program is responsible for the dump's consistency; Lifeboat checks that the program succeeded.
 
-use crate::repo::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::system::database::client::{Source, file};
 use crate::system::database::manifest::{Database, Manifest};
 

@@ -9,7 +9,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
-use crate::repo::attachment::Attachment;
+use crate::repo::snapshot::attachment::Attachment;
 use crate::sys::command::Invocation;
 use crate::system::container::{self, ContainerError, Runtime};
 use crate::system::model::containers::Container;

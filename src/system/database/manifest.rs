@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use serde::{Deserialize, Serialize};
 
-use crate::repo::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::system::database::client::{fault, file};
 use crate::system::database::contents::Contents;
 

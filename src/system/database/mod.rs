@@ -30,7 +30,7 @@ pub mod task;
 pub mod throwaway;
 
 use crate::base::monitor::Interrupt;
-use crate::repo::attachment::{Attachment, ContributeError, Contributor, Necessity, Sink};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Contributor, Necessity, Sink};
 use crate::system::database::client::Source;
 use crate::system::database::spec::{DatabaseSpec, Engine};
 

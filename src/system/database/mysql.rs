@@ -30,7 +30,7 @@ mod users;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
-use crate::repo::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::sys::command::Invocation;
 use crate::system::database::caveats;
 use crate::system::database::client::{Source, fault, file};

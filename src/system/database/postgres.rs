@@ -22,7 +22,7 @@ use std::io::Read as _;
 
 use serde::Deserialize;
 
-use crate::repo::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::sys::command::Invocation;
 use crate::sys::dialogue::Dialogue;
 use crate::system::database::client::{Source, fault, file};

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use crate::repo::attachment::{AttachedFile, Attachment, ContributeError, Sink};
+use crate::repo::snapshot::attachment::{AttachedFile, Attachment, ContributeError, Sink};
 use crate::sys::command::Invocation;
 use crate::system::database::caveats;
 use crate::system::database::client::{Source, fault, file};

@@ -17,7 +17,7 @@ mod sqlite;
 use std::path::Path;
 
 use crate::base::hex;
-use crate::repo::attachment::{AttachedFile, Attachment};
+use crate::repo::snapshot::attachment::{AttachedFile, Attachment};
 use crate::system::action::{Action, Check, CommandLine, Operation, Stage, Stdin};
 use crate::system::database::container::Inside;
 use crate::system::database::manifest::{Database, Manifest};

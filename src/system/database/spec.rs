@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use crate::base::secret::SecretText;
-use crate::repo::attachment::{Attachment, DIRECTORY, KIND_DATABASE, Necessity};
+use crate::repo::snapshot::attachment::{Attachment, DIRECTORY, KIND_DATABASE, Necessity};
 use crate::sys::meta::owners::Account;
 use crate::system::database::container::Found;
 

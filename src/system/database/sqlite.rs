@@ -15,9 +15,9 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::Path;
 
-use crate::repo::attachment::{Attachment, ContributeError, Sink};
 use crate::repo::snapshot::Snapshot;
-use crate::repo::sqlite::{LOGS, torn_of};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::tree::sqlite::{LOGS, torn_of};
 use crate::sys::meta::owners::Owners;
 use crate::sys::space::free;
 use crate::system::database::caveats;

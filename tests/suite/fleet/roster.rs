@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::fs;
 
 use lifeboat::base::time::Timestamp;
-use lifeboat::repo::evidence::{self, Audience, New};
 use lifeboat::repo::hosts::notes::{self, Body, Deed, Duty, Mark};
+use lifeboat::repo::objects::evidence::{self, Audience, New};
 use lifeboat::store::key::Key;
 
 use super::scale::open;

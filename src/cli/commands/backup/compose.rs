@@ -6,7 +6,7 @@ use crate::backup::options::{BackupOptions, Source};
 use crate::base::error_kind::ErrorKind;
 use crate::cli::exit::Failure;
 use crate::cli::settings::model::JobSettings;
-use crate::repo::live_servers::Family;
+use crate::repo::tree::live_servers::Family;
 use crate::restore::options::literal_pattern;
 use crate::system::container::compose::Project;
 

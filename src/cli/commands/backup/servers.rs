@@ -3,7 +3,7 @@
 use crate::backup::report::BackupReport;
 use crate::cli::context::Context;
 use crate::cli::settings::model::JobSettings;
-use crate::repo::live_servers::{Dump, undumped};
+use crate::repo::tree::live_servers::{Dump, undumped};
 use crate::sys::error::show_path;
 
 pub fn warn(context: &Context, job: Option<&JobSettings>, report: &mut BackupReport) {

@@ -14,7 +14,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::settings::model::{Job, JobSettings};
 use crate::filter::{FilterOptions, read_exclude_file};
-use crate::repo::attachment::Contributor;
+use crate::repo::snapshot::attachment::Contributor;
 use crate::schema::mistake::nearest;
 use crate::sources::catalogue::Leniency;
 use crate::sources::named;

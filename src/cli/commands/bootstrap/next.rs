@@ -6,8 +6,8 @@ use crate::cli::settings::HOOK_FILE;
 use crate::cli::settings::model::Settings;
 use crate::cli::settings::needs::{Purpose, describe, needs};
 use crate::notify::model::SecretSource;
-use crate::repo::choose::SnapshotList;
 use crate::repo::layout::host_for_key;
+use crate::repo::snapshot::choose::SnapshotList;
 use crate::text::escape::shell;
 
 /// Suggested restore directory, so that files the new machine needs to run are not overwritten.

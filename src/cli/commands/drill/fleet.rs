@@ -11,9 +11,9 @@ use crate::health::objectives::Objectives;
 use crate::health::picture::title;
 use crate::health::roster::{Entry, covering, host_name};
 use crate::health::seen::NO_JOB;
-use crate::repo::choose::host_of;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::host_of;
 use crate::rescue::record::{Problem, Rehearsal};
 
 /// The jobs of other hosts, each with whether a table `[fleet.NAME]` covers it.

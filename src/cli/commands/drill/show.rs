@@ -15,7 +15,7 @@ use crate::drill::record::Drill;
 use crate::drill::report::{junit, report};
 use crate::drill::saved::{self, RECORD_MAX_BYTES};
 use crate::health::objectives::Objectives;
-use crate::repo::pin;
+use crate::repo::open::pin;
 use crate::rescue::record::Rehearsal;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::read_bounded;

@@ -16,9 +16,9 @@ use crate::cli::opening::{prompts, read_passphrase};
 use crate::cli::secrets::{PassphraseSource, ask_new};
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::crypto::shares::{ShareError, TypedShare, combine, generate_shares};
-use crate::repo::certificate::ANY_HOST;
+use crate::repo::keys::certificate::ANY_HOST;
+use crate::repo::keys::slots::{NewSlot, create_slot, list_slots, remove_slot};
 use crate::repo::open::Repository;
-use crate::repo::slots::{NewSlot, create_slot, list_slots, remove_slot};
 use crate::sys::clock::SystemClock;
 use crate::sys::file::read_text;
 

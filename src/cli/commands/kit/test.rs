@@ -29,8 +29,8 @@ use crate::cli::kits::{Archive, FOLDER, Manifest, Note, PASSPHRASE, PROGRAM, SIT
 use crate::cli::published::CONFIGURATION;
 use crate::cli::scratch::Scratch;
 use crate::cli::settings;
-use crate::repo::choose::series;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::series;
 use crate::repo::tree::EntryKind;
 use crate::sys::child::Ending;
 use crate::sys::command::{Input, Invocation};

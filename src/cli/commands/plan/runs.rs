@@ -16,7 +16,7 @@ use crate::plan::apply::directory;
 use crate::plan::apply::record::{self, RunRecord, read_one};
 use crate::plan::error::PlanError;
 use crate::plan::evidence;
-use crate::repo::evidence::{EVIDENCE_PREFIX, summarise_ignored};
+use crate::repo::objects::evidence::{EVIDENCE_PREFIX, summarise_ignored};
 use crate::repo::open::Repository;
 use crate::text::table::Table;
 use crate::text::{escape, format};

@@ -12,7 +12,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::plan::artefact::Plan;
 use crate::plan::build::look::{LOADED_TIMES, existing};
-use crate::repo::choose::SnapshotList;
+use crate::repo::snapshot::choose::SnapshotList;
 use crate::rescue::state::{Loading, loaded, loading_of};
 use crate::sys::space::free;
 use crate::system::database::task::Task;

@@ -20,7 +20,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::notifying;
 use crate::cli::values::{Words, one_of};
-use crate::repo::evidence::EvidenceError;
+use crate::repo::objects::evidence::EvidenceError;
 use crate::runbook::engine::{Context as RunContext, Reached, execute};
 use crate::runbook::error::RunbookError;
 use crate::runbook::evidence::{Archive, JournalSync};

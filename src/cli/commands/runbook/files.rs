@@ -12,7 +12,7 @@ use crate::cli::commands::runbook::library::{DirArgs, NamesArgs, dir};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{notifying, opening};
-use crate::repo::evidence::EvidenceError;
+use crate::repo::objects::evidence::EvidenceError;
 use crate::repo::open::Repository;
 use crate::runbook::{library, lint};
 use crate::sys::clock::SystemClock;

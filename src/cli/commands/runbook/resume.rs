@@ -13,7 +13,7 @@ use crate::cli::commands::runbook::library::{DirArgs, dir};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
 use crate::cli::notifying;
-use crate::repo::certificate::Certificate;
+use crate::repo::keys::certificate::Certificate;
 use crate::runbook::answer::{find_step, judge, leave};
 use crate::runbook::evidence::{Archive, Fetched};
 use crate::runbook::library;

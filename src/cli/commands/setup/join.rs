@@ -11,9 +11,9 @@ use crate::cli::opening::{self, Credentials};
 use crate::cli::secrets::{OtherKeys, PassphraseSource};
 use crate::cli::stating;
 use crate::crypto::identities::IdentitySet;
-use crate::repo::certificate::ANY_HOST;
 use crate::repo::config::fingerprint;
-use crate::repo::keyring::Keyring;
+use crate::repo::keys::certificate::ANY_HOST;
+use crate::repo::keys::keyring::Keyring;
 use crate::sys::file::read_text;
 use crate::text::escape;
 

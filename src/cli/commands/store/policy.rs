@@ -1,6 +1,6 @@
 //! `lifeboat store policy`: the rights that each role needs in a bucket, as an IAM policy.
 //!
-//! `repo::rights` has the table. No role may overwrite an object (`s3:if-none-match`).
+//! `repo::keys::rights` has the table. No role may overwrite an object (`s3:if-none-match`).
 //!
 //! With Object Lock, a writer can also set and renew retention, but only in the configured mode and up to the
 //! configured duration (a thief could otherwise fill the bucket and lock it for a hundred years). No role
@@ -13,7 +13,7 @@ use crate::base::role::Role;
 use crate::cli::commands::store::PolicyArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::repo::rights;
+use crate::repo::keys::rights;
 use crate::store::rights::{Act, Grant};
 use crate::store::s3::options::S3Options;
 use crate::store::vault::LockPolicy;

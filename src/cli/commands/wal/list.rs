@@ -8,7 +8,7 @@ use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::opening;
-use crate::repo::choose::SnapshotList;
+use crate::repo::snapshot::choose::SnapshotList;
 use crate::repo::wal::base::{Base, spans};
 use crate::repo::wal::log::Log;
 use crate::repo::wal::window::reach;

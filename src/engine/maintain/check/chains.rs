@@ -12,7 +12,7 @@ use crate::repo::census::loss::Trace;
 use crate::repo::census::{Census, Standing, take};
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::{Snapshot, snapshot_key};
-use crate::repo::visible::describe_revoked;
+use crate::repo::validity::visible::describe_revoked;
 use crate::text::format;
 
 /// Reads every snapshot and reports what the census finds; returns the visible snapshots, oldest first.

@@ -32,7 +32,7 @@ use crate::maintain::check::packs::Progress;
 use crate::maintain::check::places::Damage;
 use crate::maintain::check::report::{CheckReport, Findings, Readings};
 use crate::repo::read::IndexedRepository;
-use crate::repo::verified::VerifiedPacks;
+use crate::repo::read::verified::VerifiedPacks;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub enum ReadData {

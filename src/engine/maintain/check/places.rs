@@ -11,9 +11,9 @@ use crate::index::rows::Location;
 use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::FindingId;
-use crate::repo::copies::has_copies;
-use crate::repo::damage::{BadPack, KnownDamage};
+use crate::repo::objects::copies::has_copies;
 use crate::repo::read::IndexedRepository;
+use crate::repo::read::damage::{BadPack, KnownDamage};
 
 /// Damaged locations, with the finding for each.
 #[derive(Debug, Default)]

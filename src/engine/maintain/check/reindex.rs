@@ -12,9 +12,9 @@ use crate::index::segment::SegmentRows;
 use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::pack::reader::pack_key;
-use crate::repo::copies::sound_directory;
 use crate::repo::layout::host_for_key;
-use crate::repo::session::{Session, SessionError};
+use crate::repo::objects::copies::sound_directory;
+use crate::repo::snapshot::session::{Session, SessionError};
 use crate::store::key::Key;
 use crate::sys::process;
 

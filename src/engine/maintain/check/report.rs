@@ -8,10 +8,10 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::time::Timestamp;
 use crate::pack::reader::pack_name;
-use crate::repo::damage::KnownDamage;
+use crate::repo::read::damage::KnownDamage;
+use crate::repo::read::verified::VerifiedPacks;
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::verified::VerifiedPacks;
 use crate::text::format;
 
 pub const CHECK_SCHEMA: &str = "lifeboat.check/1";

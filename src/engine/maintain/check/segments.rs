@@ -13,7 +13,7 @@ use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::objects::Listing;
 use crate::maintain::check::report::Findings;
-use crate::repo::publisher::verify_segment;
+use crate::repo::keys::publisher::verify_segment;
 use crate::repo::remedy::Remedy;
 use crate::store::error::StoreError;
 use crate::store::key::Key;

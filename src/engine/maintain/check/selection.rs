@@ -1,6 +1,6 @@
 //! Chooses the packs to read, and measures how much of the repository was read recently.
 //!
-//! Every check records in the repository which packs it has read (`repo::verified`), so that the next check,
+//! Every check records in the repository which packs it has read (`repo::read::verified`), so that the next check,
 //! on any machine, starts with the least recently read packs.
 
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::maintain::check::objects::Listing;
 use crate::maintain::check::report::Coverage;
 use crate::maintain::check::{CheckOptions, Context, ReadData};
 use crate::pack::reader::is_meta_name;
-use crate::repo::verified::VerifiedPacks;
+use crate::repo::read::verified::VerifiedPacks;
 
 /// A read dated further than this into the future comes from a wrong clock, and is ignored.
 const AHEAD_MAX_SECONDS: i64 = 24 * 60 * 60;

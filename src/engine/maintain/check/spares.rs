@@ -6,11 +6,11 @@ use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
 use crate::maintain::pairs::{self, Loss, State};
-use crate::repo::epoch;
 use crate::repo::layout::{self, CONFIG_KEY};
+use crate::repo::objects::spare::{Pair, spare_key};
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::SnapshotError;
-use crate::repo::spare::{Pair, spare_key};
+use crate::repo::validity::epoch;
 use crate::store::ObjectMeta;
 use crate::text::format;
 

@@ -10,9 +10,9 @@ use crate::base::time::Timestamp;
 use crate::maintain::check::fixture::{Fixture, SILENT, Spec, noise};
 use crate::maintain::check::report::{CheckReport, Finding, NO_LOSS, Severity};
 use crate::maintain::check::{CheckOptions, Context, ReadData, check};
-use crate::repo::damage::{self, Kept, KnownDamage};
-use crate::repo::session::Session;
-use crate::repo::spare;
+use crate::repo::objects::spare;
+use crate::repo::read::damage::{self, Kept, KnownDamage};
+use crate::repo::snapshot::session::Session;
 use crate::repo::tree::EntryKind;
 use crate::store::client::Client;
 use crate::store::faulty::{Fault, FaultPlan, FaultyStore};
@@ -259,7 +259,7 @@ fn forks_second_roots_and_lost_ends_of_chains_are_found() {
     let hash = blake3::hash(&fixture.get(&key)).to_hex().to_string();
     let state = fixture.open().repository().history_dir().join("chain");
     std::fs::create_dir_all(&state).unwrap();
-    // In the format of `repo::chain`: a line of JSON and its hash.
+    // In the format of `repo::snapshot::chain`: a line of JSON and its hash.
     let head = format!(r#"{{"id":"{}","sequence":2,"hash":"{hash}"}}"#, last.id);
     let mark = blake3::hash(head.as_bytes()).to_hex();
     std::fs::write(state.join("two.json"), format!("{head}\n{mark}")).unwrap();

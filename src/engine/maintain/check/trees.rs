@@ -13,11 +13,11 @@ use crate::maintain::check::error::CheckError;
 use crate::maintain::check::places::{Damage, LostChunks};
 use crate::maintain::check::report::{FindingId, Findings};
 use crate::pack::reader::pack_key;
-use crate::repo::damage::{part_of_block, part_of_chunk};
-use crate::repo::lookup::show;
 use crate::repo::read::ReadError;
+use crate::repo::read::damage::{part_of_block, part_of_chunk};
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::{Snapshot, snapshot_key};
+use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
 /// Maximum findings remembered per tree.

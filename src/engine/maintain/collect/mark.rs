@@ -19,9 +19,9 @@ use crate::index::trust::{Circle, Publisher};
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::walk::{Walk, need};
 use crate::repo::open::OpenError;
+use crate::repo::open::survey::Survey;
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::survey::Survey;
 use crate::store::error::StoreError;
 use crate::sys::parallel;
 

@@ -1,6 +1,6 @@
 //! `lifeboat prune`: collects garbage beside running backups, without locks and without trusting clocks.
 //!
-//! A pack that no snapshot needs is first condemned, then doomed, then deleted; `repo::epoch` explains why.
+//! A pack that no snapshot needs is first condemned, then doomed, then deleted; `repo::validity::epoch` explains why.
 //! The newest epoch record says which step comes next, so an interrupted collection is continued by the next
 //! run, on any machine. Each step reads the repository again, and writes the next record only if nobody else
 //! has done so in the meantime.
@@ -32,11 +32,11 @@ use crate::maintain::collect::report::{CollectReport, Ending};
 use crate::maintain::collect::segments::Needless;
 use crate::pack::reader::pack_name;
 use crate::repo::early;
-use crate::repo::epoch::{Epoch, ListName, Step};
-use crate::repo::epoch_store::{self, EpochError, Newest};
 use crate::repo::open::Repository;
+use crate::repo::open::survey::Survey;
 use crate::repo::snapshot::Listed;
-use crate::repo::survey::Survey;
+use crate::repo::validity::epoch::{Epoch, ListName, Step};
+use crate::repo::validity::epoch_store::{self, EpochError, Newest};
 use crate::store::error::StoreError;
 
 #[derive(Clone, Copy)]

@@ -11,7 +11,7 @@ use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::maintain::collect::copier::{self, Moved};
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::mark::Marked;
-use crate::repo::survey::Survey;
+use crate::repo::open::survey::Survey;
 
 #[derive(Clone, Copy, Debug)]
 pub struct RepackLimits {

@@ -2,10 +2,10 @@
 
 use crate::maintain::collect::error::CollectError;
 use crate::pack::reader::pack_key;
-use crate::repo::epoch;
 use crate::repo::open::Repository;
+use crate::repo::open::survey::Survey;
 use crate::repo::read::ReadError;
-use crate::repo::survey::Survey;
+use crate::repo::validity::epoch;
 use crate::store::client::Client;
 
 /// Makes every later listing wait for all required replicas, and fails if one is away: a quorum sees every

@@ -21,9 +21,9 @@ use crate::index::segment::{
 };
 use crate::maintain::collect::error::CollectError;
 use crate::repo::census::clearance::Clearance;
-use crate::repo::certificate::{Certificate, SignedCertificate};
+use crate::repo::keys::certificate::{Certificate, SignedCertificate};
+use crate::repo::keys::publisher::{Published, verify_segment};
 use crate::repo::open::Repository;
-use crate::repo::publisher::{Published, verify_segment};
 use crate::store::key::Key;
 use crate::store::refetch::{Unread, get_verified};
 use crate::sys::{parallel, process};

@@ -1,7 +1,7 @@
 //! The last step of `prune`: deletes doomed packs, void snapshots and old session records.
 //!
 //! Any host may safely repeat this step at any later time: a void snapshot stays void, and names of packs are
-//! never reused. Which packs are doomed is decided in `collect`; the earlier steps are in `repo::epoch`.
+//! never reused. Which packs are doomed is decided in `collect`; the earlier steps are in `repo::validity::epoch`.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -17,13 +17,15 @@ use crate::maintain::collect::live::Live;
 use crate::pack::reader::pack_name;
 use crate::repo::census::Census;
 use crate::repo::census::clearance::Clearance;
-use crate::repo::epoch::{self, Epoch};
-use crate::repo::forget::{self, Decision, DecisionKind};
 use crate::repo::hosts::HostsError;
 use crate::repo::hosts::members::Notes;
-use crate::repo::session::{SESSION_CONTEXT, SESSIONS_PREFIX, SessionRecord, parse_session_key};
-use crate::repo::spare;
-use crate::repo::{early, epoch_store, layout, record};
+use crate::repo::objects::record;
+use crate::repo::objects::spare;
+use crate::repo::snapshot::session::{SESSION_CONTEXT, SESSIONS_PREFIX, SessionRecord, parse_session_key};
+use crate::repo::validity::epoch::{self, Epoch};
+use crate::repo::validity::epoch_store;
+use crate::repo::validity::forget::{self, Decision, DecisionKind};
+use crate::repo::{early, layout};
 use crate::store::key::Key;
 use crate::store::{DELETE_BATCH_MAX, ObjectMeta};
 use crate::sys::parallel;

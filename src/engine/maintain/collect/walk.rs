@@ -12,9 +12,9 @@ use crate::index::places::{Bits, Place, Places};
 use crate::index::rows::Location;
 use crate::index::run::Broken;
 use crate::maintain::collect::error::CollectError;
+use crate::repo::open::survey::Survey;
 use crate::repo::read::ReadError;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::survey::Survey;
 use crate::repo::tree::{self, ChunkList, Entry, EntryKind};
 use crate::sys::{parallel, process};
 

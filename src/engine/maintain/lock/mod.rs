@@ -22,11 +22,11 @@ pub mod versions;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::{Event, Interrupt, Monitor};
-use crate::repo::epoch_store;
 use crate::repo::open::{OpenError, Repository};
 use crate::repo::read::{IndexedRepository, ReadError};
-use crate::repo::session::SessionError;
 use crate::repo::snapshot::SnapshotError;
+use crate::repo::snapshot::session::SessionError;
+use crate::repo::validity::epoch_store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::vault::{LockPolicy, Vault};

@@ -7,10 +7,10 @@ use std::time::Duration;
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::maintain::lock::LockError;
-use crate::repo::choose::host_of;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::visible;
+use crate::repo::snapshot::choose::host_of;
+use crate::repo::validity::visible;
 
 /// Snapshot metadata, taken from its record or from a listing.
 #[derive(Clone, Copy, Debug)]

@@ -13,7 +13,7 @@ use crate::base::time::Timestamp;
 use crate::maintain::lock::protect::{Candidate, protected};
 use crate::maintain::lock::{LockError, Place};
 use crate::pack::reader::pack_key;
-use crate::repo::evidence::{EVIDENCE_PREFIX, RUNBOOKS_PREFIX};
+use crate::repo::objects::evidence::{EVIDENCE_PREFIX, RUNBOOKS_PREFIX};
 use crate::repo::snapshot::parse_key;
 use crate::repo::wal;
 use crate::store::key::Key;

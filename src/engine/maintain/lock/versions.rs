@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use crate::base::time::Timestamp;
 use crate::maintain::lock::extend::ObjectFailure;
 use crate::maintain::lock::{LockError, Place, contents};
-use crate::repo::evidence::{EVIDENCE_PREFIX, RUNBOOKS_PREFIX};
+use crate::repo::objects::evidence::{EVIDENCE_PREFIX, RUNBOOKS_PREFIX};
 use crate::repo::snapshot::parse_key;
 use crate::store::error::StoreError;
 use crate::store::key::Key;

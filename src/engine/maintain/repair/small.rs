@@ -7,12 +7,13 @@ use crate::maintain::pairs::{self, Loss, State};
 use crate::maintain::repair::RepairReport;
 use crate::repo::census::clearance::KeptAside;
 use crate::repo::config::generations;
-use crate::repo::forget::{DecisionKind, Decisions, decide};
+use crate::repo::init;
+use crate::repo::keys::rotate;
+use crate::repo::keys::slots::removal;
 use crate::repo::layout::KEYS_PREFIX;
+use crate::repo::objects::spare::{self, Pair, spare_key};
 use crate::repo::open::{OpenError, Repository};
-use crate::repo::slots::removal;
-use crate::repo::spare::{self, Pair, spare_key};
-use crate::repo::{init, rotate};
+use crate::repo::validity::forget::{DecisionKind, Decisions, decide};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 

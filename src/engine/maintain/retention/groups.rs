@@ -14,11 +14,11 @@ use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::maintain::retention::order::Numbered;
 use crate::maintain::retention::{Candidate, Policy, Verdict, judge};
-use crate::repo::choose::host_of;
 use crate::repo::config::RepositoryId;
+use crate::repo::snapshot::choose::host_of;
+use crate::repo::snapshot::twins;
 use crate::repo::snapshot::{Origin, Snapshot};
-use crate::repo::twins;
-use crate::repo::visible::Visibility;
+use crate::repo::validity::visible::Visibility;
 use crate::repo::wal::window;
 
 /// The snapshots of one group, oldest first.
@@ -169,10 +169,10 @@ mod tests {
     use super::group;
     use crate::base::time::Timestamp;
     use crate::maintain::retention::Policy;
-    use crate::repo::choose::fixture::snapshot;
     use crate::repo::config::RepositoryId;
+    use crate::repo::snapshot::choose::fixture::snapshot;
     use crate::repo::snapshot::{Origin, Snapshot};
-    use crate::repo::visible::Visibility;
+    use crate::repo::validity::visible::Visibility;
 
     #[test]
     fn versions_of_one_snapshot_count_as_one_and_share_its_fate() {

@@ -8,7 +8,7 @@ use crate::remake::error::RemakeError;
 use crate::remake::import::{Fate, Outcome};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{self, Snapshot};
-use crate::repo::visible::Visibility;
+use crate::repo::validity::visible::Visibility;
 
 /// The imported snapshots of a repository, by their identity.
 #[derive(Default)]

@@ -10,8 +10,8 @@ use crate::remake::error::RemakeError;
 use crate::remake::import::{Fate, Outcome};
 use crate::remake::rebuild::Loss;
 use crate::remake::sink::Sink;
-use crate::repo::lookup::show;
 use crate::repo::snapshot::{RootChunks, Snapshot};
+use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut, encode_entry};
 
 /// Maximum losses of one snapshot that are listed by name.

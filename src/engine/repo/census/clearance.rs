@@ -7,11 +7,12 @@ use std::collections::{BTreeSet, HashSet};
 
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::repo::census::{Census, Standing};
-use crate::repo::heads::Heads;
 use crate::repo::layout::CONFIG_KEY;
+use crate::repo::objects::{aside, delete, spare};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{Listed, parse_key, snapshot_key};
-use crate::repo::{aside, delete, spare, wal};
+use crate::repo::validity::heads::Heads;
+use crate::repo::wal;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;

@@ -10,9 +10,9 @@ use std::collections::{BTreeMap, HashSet};
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::repo::census::loss::{self, Trace};
 use crate::repo::census::{Evidence, readable};
-use crate::repo::epoch::Epoch;
-use crate::repo::heads::Heads;
 use crate::repo::snapshot::{Listed, Snapshot};
+use crate::repo::validity::epoch::Epoch;
+use crate::repo::validity::heads::Heads;
 
 /// Sequence numbers from here on have jumped to a time.
 const JUMPED: u64 = 1_000_000_000_000;

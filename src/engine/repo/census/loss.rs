@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::base::ids::SnapshotId;
-use crate::repo::damage::KnownDamage;
+use crate::repo::read::damage::KnownDamage;
 use crate::repo::snapshot::snapshot_key;
 
 /// Begins the note of an accepted gap that a snapshot was there: then come its epoch and its id.

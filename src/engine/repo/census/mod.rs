@@ -17,11 +17,11 @@ use std::collections::{BTreeMap, HashSet};
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::repo::census::loss::{Loss, Trace};
 use crate::repo::census::records::Records;
-use crate::repo::damage::KnownDamage;
+use crate::repo::read::damage::KnownDamage;
 use crate::repo::remedy::Remedy;
-use crate::repo::remembered::Head;
+use crate::repo::snapshot::remembered::Head;
 use crate::repo::snapshot::{Listed, Snapshot};
-use crate::repo::visible::Visibility;
+use crate::repo::validity::visible::Visibility;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Standing {

@@ -4,13 +4,13 @@ use std::collections::HashSet;
 
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::repo::census::Standing;
-use crate::repo::epoch_store::{self, EpochError};
-use crate::repo::forget::{DecisionError, Decisions};
-use crate::repo::heads::Heads;
-use crate::repo::keyring::Keyring;
-use crate::repo::remembered::Head;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::snapshot::remembered::Head;
 use crate::repo::snapshot::{Listed, Snapshot};
-use crate::repo::visible::Visibility;
+use crate::repo::validity::epoch_store::{self, EpochError};
+use crate::repo::validity::forget::{DecisionError, Decisions};
+use crate::repo::validity::heads::Heads;
+use crate::repo::validity::visible::Visibility;
 use crate::store::client::Client;
 
 #[derive(Clone, Debug, Default)]

@@ -3,9 +3,9 @@
 use crate::repo::census::loss::Trace;
 use crate::repo::census::records::Records;
 use crate::repo::census::{Census, Evidence, Standing};
-use crate::repo::damage::{self, KnownDamage};
 use crate::repo::open::Repository;
-use crate::repo::remembered::{self, Head};
+use crate::repo::read::damage::{self, KnownDamage};
+use crate::repo::snapshot::remembered::{self, Head};
 use crate::repo::snapshot::{self, Listed, SnapshotError, snapshot_key};
 use crate::store::error::StoreError;
 use crate::store::key::Key;

@@ -9,12 +9,12 @@ use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::repo::census::clearance::{Redundant, Revoked};
 use crate::repo::census::records::Records;
 use crate::repo::census::{Census, Evidence, Standing};
-use crate::repo::choose::fixture;
-use crate::repo::epoch::{Epoch, ListName};
-use crate::repo::forget::{Decision, DecisionKind, Decisions};
-use crate::repo::heads::Heads;
-use crate::repo::remembered::Head;
+use crate::repo::snapshot::choose::fixture;
+use crate::repo::snapshot::remembered::Head;
 use crate::repo::snapshot::{Listed, Snapshot, SnapshotError, snapshot_key};
+use crate::repo::validity::epoch::{Epoch, ListName};
+use crate::repo::validity::forget::{Decision, DecisionKind, Decisions};
+use crate::repo::validity::heads::Heads;
 use crate::store::key::Key;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

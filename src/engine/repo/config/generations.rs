@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::limits;
 use crate::crypto::sign::{PublicKey, SigningKey, signature_from_text, signature_to_text};
 use crate::repo::config::{ConfigError, Generation, PublicHalves, SignatureLine, json_line};
-use crate::repo::spare;
+use crate::repo::objects::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;

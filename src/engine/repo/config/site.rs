@@ -11,7 +11,7 @@ use bytes::Bytes;
 use crate::base::{hex, limits};
 use crate::repo::config::{Config, RepositoryId, config_key};
 use crate::repo::layout::{CONFIG_KEY, KEYS_PREFIX};
-use crate::repo::spare;
+use crate::repo::objects::spare;
 use crate::store::Store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;

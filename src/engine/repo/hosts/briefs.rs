@@ -13,8 +13,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::base::time::Timestamp;
-use crate::repo::certificate::Certificate;
 use crate::repo::hosts::{cache, cached};
+use crate::repo::keys::certificate::Certificate;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{self, Listed, RootChunks, Snapshot, SnapshotError, Statistics, parse_key};
 use crate::repo::wal::base::has_window;

@@ -18,7 +18,7 @@ use crate::base::limits;
 use crate::crypto::sealed::{SEALED_HEADER_MAX, expected_sealed_range};
 use crate::index::rows::PackRow;
 use crate::pack::reader::{PackError, PackReader};
-use crate::repo::copies::slice;
+use crate::repo::objects::copies::slice;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 use crate::store::error::StoreError;
 use crate::store::key::Key;

@@ -14,7 +14,7 @@ use crate::base::limits;
 use crate::compress::Decompressor;
 use crate::index::rows::{Location, PackRow};
 use crate::pack::reader::{PackReader, pack_key};
-use crate::repo::copies::{Verdict, has_copies, slice, verdict};
+use crate::repo::objects::copies::{Verdict, has_copies, slice, verdict};
 use crate::repo::read::{IndexedRepository, pack_row};
 use crate::store::error::StoreError;
 use crate::store::key::Key;

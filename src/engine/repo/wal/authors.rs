@@ -6,11 +6,11 @@
 
 use crate::base::role::Role;
 use crate::crypto::sign::PublicKey;
-use crate::repo::certificate::Certificate;
-use crate::repo::epoch_store;
+use crate::repo::keys::certificate::Certificate;
+use crate::repo::keys::slots::{SlotInfo, list_slots};
 use crate::repo::open::Repository;
-use crate::repo::slots::{SlotInfo, list_slots};
 use crate::repo::snapshot::Snapshot;
+use crate::repo::validity::epoch_store;
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::name::{File, Lsn, Stored};
 use crate::repo::wal::object;

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
-use crate::repo::attachment::Attachment;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::wal::name::{Lsn, of_micros};
 
 pub const ENGINE: &str = "postgres-base";

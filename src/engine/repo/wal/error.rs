@@ -2,9 +2,9 @@
 
 use crate::base::error_kind::ErrorKind;
 use crate::repo::config::ConfigError;
-use crate::repo::epoch_store::EpochError;
-use crate::repo::keyring::KeyError;
-use crate::repo::slots::SlotError;
+use crate::repo::keys::keyring::KeyError;
+use crate::repo::keys::slots::SlotError;
+use crate::repo::validity::epoch_store::EpochError;
 use crate::store::error::StoreError;
 use crate::sys::error::SysError;
 

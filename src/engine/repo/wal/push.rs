@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 use std::sync::OnceLock;
 
 use crate::repo::config::Config;
-use crate::repo::keyring::Keyring;
+use crate::repo::keys::keyring::Keyring;
 use crate::repo::open::Repository;
 use crate::repo::wal::authors::Members;
 use crate::repo::wal::error::WalError;

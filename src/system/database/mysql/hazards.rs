@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use crate::repo::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::system::database::caveats;
 use crate::system::database::client::Source;
 use crate::system::database::mysql::schema::Schema;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::repo::attachment::{ContributeError, Sink};
+use crate::repo::snapshot::attachment::{ContributeError, Sink};
 use crate::system::database::client::Source;
 use crate::system::database::mysql::quoted;
 use crate::system::database::mysql::schema::Schema;

@@ -1,6 +1,6 @@
 //! Lists the databases of a MySQL or MariaDB server, and finds objects that cannot be dumped.
 
-use crate::repo::attachment::{ContributeError, Sink};
+use crate::repo::snapshot::attachment::{ContributeError, Sink};
 use crate::system::database::client::Source;
 use crate::system::database::mysql::{literal, quoted};
 

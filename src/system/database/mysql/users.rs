@@ -3,7 +3,7 @@
 //! An existing server has its own root account and authentication method. If the dump replaced them, the
 //! restore's own next connection would be refused.
 
-use crate::repo::attachment::{ContributeError, Sink};
+use crate::repo::snapshot::attachment::{ContributeError, Sink};
 use crate::system::database::client::{Source, fault, file};
 use crate::system::database::mysql::with_server;
 

@@ -8,7 +8,7 @@ use std::io::{self, BufReader, Read};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 
-use crate::repo::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::system::database::caveats;
 use crate::system::database::client::fault;
 use crate::system::database::contents::{self, Contents};

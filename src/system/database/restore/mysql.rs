@@ -10,7 +10,7 @@
 //! continue. A load goes on after an error, which is kept with the marker: the comparison reports it, and
 //! `--accept` puts such a load in place.
 
-use crate::repo::attachment::AttachedFile;
+use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::{Action, Check, CommandLine, Stdin};
 use crate::system::database::mysql::compare::LOADED;
 use crate::system::database::mysql::scope::Scope;

@@ -15,7 +15,7 @@
 mod compare;
 mod globals;
 
-use crate::repo::attachment::AttachedFile;
+use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::{Action, Check, CommandLine, Fallback};
 use crate::system::database::postgres::conninfo;
 use crate::system::database::postgres::roles::literal;

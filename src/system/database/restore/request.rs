@@ -1,6 +1,6 @@
 //! Which databases of a dump a request means, and whether their engine can do what it asks.
 
-use crate::repo::attachment::AttachedFile;
+use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::database::restore::{Restore, RestoreError, postgres, wrong};
 use crate::system::database::spec::{Engine, is_unfinished};
 

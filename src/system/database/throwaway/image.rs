@@ -5,7 +5,7 @@
 //! snapshot names the image, and its author must not choose what a drill downloads.
 
 use crate::base::hex;
-use crate::repo::attachment::Attachment;
+use crate::repo::snapshot::attachment::Attachment;
 use crate::system::action::{Action, Check, CommandLine};
 use crate::system::container::Runtime;
 use crate::system::database::container::Inside;

@@ -14,10 +14,12 @@ use crate::maintain::check::{self, CheckOptions};
 use crate::maintain::collect::error::CollectError;
 use crate::maintain::collect::report::Ending;
 use crate::maintain::collect::tests::world::World;
-use crate::repo::forget::{self, New};
 use crate::repo::open::Repository;
+use crate::repo::read::damage;
+use crate::repo::snapshot::remembered;
 use crate::repo::snapshot::{Snapshot, object_key};
-use crate::repo::{damage, remembered, visible};
+use crate::repo::validity::forget::{self, New};
+use crate::repo::validity::visible;
 use crate::store::BlockingStore as _;
 use crate::store::key::Key;
 

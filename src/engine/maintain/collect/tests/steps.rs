@@ -9,13 +9,13 @@ use crate::base::time::Clock as _;
 use crate::maintain::collect::report::Ending;
 use crate::maintain::collect::tests::world::World;
 use crate::pack::reader::pack_name;
-use crate::repo::damage::{self, BadPack, KnownDamage};
-use crate::repo::forget::{self, DecisionKind, Decisions};
 use crate::repo::open::OpenError;
-use crate::repo::session::SessionError;
+use crate::repo::read::damage::{self, BadPack, KnownDamage};
+use crate::repo::snapshot::session::SessionError;
 use crate::repo::snapshot::{self, Snapshot};
-use crate::repo::visible::{Return, Visibility};
-use crate::repo::{epoch_store, visible};
+use crate::repo::validity::forget::{self, DecisionKind, Decisions};
+use crate::repo::validity::visible::{Return, Visibility};
+use crate::repo::validity::{epoch_store, visible};
 use crate::store::BlockingStore as _;
 
 const PATIENT: Duration = Duration::from_secs(1 << 40);
@@ -277,7 +277,7 @@ fn only_the_machine_with_an_unfinished_prune_may_accept_snapshots_without_condit
     let _running = repository.clone().begin_session("host", world.clock.now()).unwrap();
     world.forget(&repository, old.id).unwrap();
     assert_eq!(world.collect(&repository, PATIENT).unwrap().ending, Ending::Waits);
-    let admit = |machine| crate::repo::revoke::admit(&repository, &[&new], machine, new.time);
+    let admit = |machine| crate::repo::keys::revoke::admit(&repository, &[&new], machine, new.time);
     assert_eq!(admit("elsewhere").unwrap_err().kind(), ErrorKind::Busy);
     admit(world.machine).unwrap();
     assert_eq!(world.collect(&repository, IMPATIENT).unwrap().ending, Ending::Done);

@@ -39,10 +39,10 @@ use crate::remake::import::{Fate, Outcome, record};
 use crate::remake::rebuild::Loss;
 use crate::remake::sink::{Sink, with_sink};
 use crate::remake::target::{Place, Target};
-use crate::repo::lookup::look_up;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::{Imported, Snapshot};
+use crate::repo::tree::lookup::look_up;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 use crate::sys::error::show_path;
 

@@ -3,7 +3,7 @@
 //! The counts in the manifest come first, because they are quick and show what a dump lacks altogether. The
 //! loaded data are printed by `psql` and not by `pg_dump`, which refuses servers newer than itself.
 
-use crate::repo::attachment::AttachedFile;
+use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::{Action, CommandLine, Stdout};
 use crate::system::database::contents::Format;
 use crate::system::database::manifest::{Database, POSTGRES_TABLES};

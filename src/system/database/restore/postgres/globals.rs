@@ -1,6 +1,6 @@
 //! The actions for what belongs to a whole PostgreSQL server: roles and tablespaces.
 
-use crate::repo::attachment::AttachedFile;
+use crate::repo::snapshot::attachment::AttachedFile;
 use crate::system::action::{Action, CommandLine};
 use crate::system::database::postgres::roles::KEPT;
 use crate::system::database::restore::postgres::{COMMON, MAKE_ROLES};

@@ -1,0 +1,59 @@
+//! Errors about a slot's keys. Messages always name the slot.
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::role::Role;
+use crate::repo::keys::certificate::CertificateError;
+
+/// A key slot that cannot be used, or not for this purpose.
+#[derive(Debug, thiserror::Error)]
+pub enum KeyError {
+    #[error(
+        "{doing} needs a {need} slot, but {slot} is a {have}'s; give the identity file or passphrase \
+         of a {need} slot, for example with --identity FILE"
+    )]
+    Role { slot: String, have: Role, need: Role, doing: String },
+    #[error(
+        "key slot {slot} is for host {allowed} and cannot sign as {host}; \
+         use that host's own slot, or have a restorer add one"
+    )]
+    Host { slot: String, allowed: String, host: String },
+    #[error(
+        "key slot {slot} and the config of the repository disagree about the {what}: one of them was \
+         swapped or rolled back, so nothing is read or written"
+    )]
+    Disagrees { slot: String, what: &'static str },
+    #[error("key slot {slot} is damaged or forged: {what}")]
+    Malformed { slot: String, what: &'static str },
+    #[error("key slot {slot} is damaged or forged")]
+    Certificate { slot: String, source: CertificateError },
+    /// The slot was written by a later release.
+    #[error(
+        "key slot {slot} was made by a newer version of lifeboat (schema {schema}); install a newer lifeboat"
+    )]
+    Newer { slot: String, schema: u32 },
+    #[error("{slot} is older than the newest keys of the repository; use a current key slot or export")]
+    Outdated { slot: String },
+    #[error(
+        "\"{label}\" cannot be a key slot's label: it has 1 to 64 letters, digits or any of . _ @ + - \
+         and begins with a letter or digit"
+    )]
+    Label { label: String },
+    #[error(
+        "\"{host}\" cannot be a host's name here: it has letters, digits or any of . _ - \
+         and begins with a letter or digit"
+    )]
+    HostName { host: String },
+}
+
+impl KeyError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            KeyError::Role { .. } | KeyError::Host { .. } | KeyError::Outdated { .. } => ErrorKind::Key,
+            KeyError::Disagrees { .. } | KeyError::Malformed { .. } | KeyError::Certificate { .. } => {
+                ErrorKind::Damage
+            }
+            KeyError::Newer { .. } => ErrorKind::Failed,
+            KeyError::Label { .. } | KeyError::HostName { .. } => ErrorKind::Usage,
+        }
+    }
+}

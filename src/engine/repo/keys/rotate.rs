@@ -1,0 +1,135 @@
+//! Rotates the repository's keys, so that all future data is encrypted with new keys.
+//!
+//! Each remaining slot gets the new private keys for its role, encrypted for its own recipient. Then the new
+//! generation is published, and all new data is encrypted for it. The generation is unused until then, so an
+//! interrupted rotation simply starts again. Existing data is not re-encrypted.
+
+use std::collections::HashSet;
+
+use bytes::Bytes;
+
+use crate::crypto::sealed;
+use crate::crypto::sign::PublicKey;
+use crate::repo::config::{Config, GENERATIONS_MAX, Generation, PublicHalves, generations};
+use crate::repo::early;
+use crate::repo::keys::certificate::Certificate;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::keys::slots::certificates::{certificate_of, is_renewal, renewal_key};
+use crate::repo::keys::slots::contents::{GenerationKeys, Renewal};
+use crate::repo::keys::slots::{SlotError, list_slots};
+use crate::repo::layout::KEYS_PREFIX;
+use crate::repo::objects::spare;
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Rotated {
+    pub generation: u32,
+    pub slots: Vec<String>,
+}
+
+/// Gives every key slot new keys, except those whose signing keys were `revoked`. Needs a restorer's keyring.
+pub fn rotate(
+    client: &Client,
+    config: &Config,
+    keyring: &Keyring,
+    revoked: &HashSet<PublicKey>,
+) -> Result<Rotated, SlotError> {
+    let root = keyring.root("rotating the keys")?;
+    keyring.need_newest()?;
+    let number = config.public.generations.len() as u32 + 1;
+    if number as usize > GENERATIONS_MAX {
+        return Err(store_error(StoreError::Unsupported {
+            location: client.location(),
+            why: format!("it has had {GENERATIONS_MAX} generations of keys, and no more are allowed"),
+        }));
+    }
+    let mut keys: Vec<GenerationKeys> = keyring.contents().keys.clone();
+    keys.push(GenerationKeys::generate(number));
+    let all: Option<Vec<Generation>> = keys.iter().map(GenerationKeys::recipients).collect();
+    // `need_newest` and the restorer's role ensure that no private key is missing.
+    let all = all.expect("a restorer has all keys");
+    let newest = &all[all.len() - 1];
+    let holders = holders(client, config, keyring, revoked)?;
+    for (slot, certificate) in &holders {
+        renew(client, slot, certificate, &keys, newest)?;
+    }
+    if !generations::add(client, root, &all).map_err(store_error)? {
+        return Err(SlotError::Rotated);
+    }
+    clear_away(client, newest)?;
+    Ok(Rotated { generation: number, slots: holders.into_iter().map(|(slot, _)| slot).collect() })
+}
+
+/// The slots that get new keys. Fails if one would be left without them.
+fn holders(
+    client: &Client,
+    config: &Config,
+    keyring: &Keyring,
+    revoked: &HashSet<PublicKey>,
+) -> Result<Vec<(String, Certificate)>, SlotError> {
+    early::certify_own_slot(client, keyring, config)?;
+    let (mut holders, mut too_old) = (Vec::new(), Vec::new());
+    for slot in list_slots(client)? {
+        match early::certificate(client, config, &slot.name)? {
+            Some(certificate) if revoked.contains(&certificate.public_key) => {}
+            Some(certificate) if certificate.recipient.is_some() => holders.push((slot.name, certificate)),
+            _ => too_old.push(slot.name),
+        }
+    }
+    if too_old.is_empty() { Ok(holders) } else { Err(SlotError::Early { slots: too_old }) }
+}
+
+/// Gives `slot` the newest keys, unless it has them: a rotation passes over a slot that is missing.
+pub fn catch_up(
+    client: &Client,
+    public: &PublicHalves,
+    keyring: &Keyring,
+    slot: &str,
+) -> Result<(), SlotError> {
+    let [_, .., newest] = &public.generations[..] else { return Ok(()) };
+    keyring.need_newest()?;
+    if client.stat(&renewal_key(slot, newest)?).is_ok() {
+        return Ok(());
+    }
+    renew(client, slot, &certificate_of(client, public, slot)?, &keyring.contents().keys, newest)
+}
+
+/// Stores those of `keys` that the holder of `certificate` may have, sealed to it.
+fn renew(
+    client: &Client,
+    slot: &str,
+    certificate: &Certificate,
+    keys: &[GenerationKeys],
+    newest: &Generation,
+) -> Result<(), SlotError> {
+    let keys = keys.iter().map(|keys| keys.of_role(certificate.role)).collect();
+    let recipient =
+        certificate.recipient.as_ref().ok_or_else(|| SlotError::Early { slots: vec![slot.into()] })?;
+    let sealed = sealed::seal(recipient, &Renewal { keys }.encode())
+        .map_err(|source| SlotError::Seal { recipient: slot.into(), source })?;
+    spare::create(client, &renewal_key(slot, newest)?, Bytes::from(sealed))
+        .map_err(|source| SlotError::store(slot, source))
+}
+
+/// Deletes the key files of earlier rotations; the newest files include their keys.
+fn clear_away(client: &Client, newest: &Generation) -> Result<(), SlotError> {
+    let listed = client.list(KEYS_PREFIX).map_err(store_error)?;
+    for key in spare::doubled(listed.iter().map(|meta| meta.key.as_str())) {
+        if is_outdated(key, newest) {
+            Key::new(key).and_then(|key| spare::delete(client, &key)).map_err(store_error)?;
+        }
+    }
+    Ok(())
+}
+
+/// True if `key` names a slot's key file from a rotation other than `newest`.
+pub fn is_outdated(key: &str, newest: &Generation) -> bool {
+    let own = renewal_key("", newest);
+    is_renewal(key) && own.is_ok_and(|own| !key.ends_with(own.as_str().trim_start_matches(KEYS_PREFIX)))
+}
+
+fn store_error(source: StoreError) -> SlotError {
+    SlotError::store("generations", source)
+}

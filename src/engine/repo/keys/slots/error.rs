@@ -1,0 +1,115 @@
+//! Key slot errors. Messages always name the slot or the store.
+
+use crate::base::error_kind::ErrorKind;
+use crate::crypto::error::CryptoError;
+use crate::repo::keys::keyring::KeyError;
+use crate::store::error::StoreError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum SlotError {
+    #[error(
+        "the repository at {location} is locked: give a passphrase or an identity file, for example with \
+         --identity FILE"
+    )]
+    NoIdentity { location: String },
+    #[error("{location} has no key slots: they were deleted; put them back, or use an exported key")]
+    NoSlots { location: String },
+    #[error("wrong passphrase: it opens none of the passphrase slots of {location} ({slots} tried)")]
+    WrongPassphrase {
+        location: String,
+        /// Number of slots with a passphrase.
+        slots: usize,
+    },
+    #[error(
+        "none of the {slots} key slots of {location} takes a passphrase; give an identity file, for example \
+         with --identity FILE"
+    )]
+    NoPassphraseSlot { location: String, slots: usize },
+    #[error("the identity given opens none of the key slots of {location} ({slots} tried)")]
+    NothingOpens { location: String, slots: usize },
+    #[error(
+        "neither the identity nor the passphrase opens any of the key slots of {location} ({slots} tried)"
+    )]
+    NeitherOpens { location: String, slots: usize },
+    /// The slots are implausibly large.
+    #[error("the key slots of {location} are too large in total to try them all; remove invalid ones")]
+    TooMuch { location: String },
+    /// A slot was opened, but its contents are invalid.
+    #[error(transparent)]
+    Key(#[from] KeyError),
+    /// A slot failed to open, although it may be meant for one of the given identities.
+    #[error("key slot {slot} cannot be opened")]
+    Open { slot: String, source: CryptoError },
+    #[error("cannot seal a key slot to {recipient}")]
+    Seal {
+        /// The recipient, without secrets.
+        recipient: String,
+        source: CryptoError,
+    },
+    #[error("key slot {slot} cannot be read or written")]
+    Store { slot: String, source: Box<StoreError> },
+    /// The slot's signing key is unknown.
+    #[error(
+        "the certificate of key slot {slot} cannot be used ({what}), so its key cannot be identified; add \
+         its owner again with `lifeboat key add`, and close this slot with `lifeboat key remove {slot} \
+         --not-stolen`"
+    )]
+    Certificate { slot: String, what: String },
+    #[error(
+        "the keys were not rotated, because these key slots are too old to receive new keys: {}; for each, \
+         add a new slot with `lifeboat key add`, and close the old one with `lifeboat key remove SLOT \
+         --not-stolen`",
+        slots.join(", ")
+    )]
+    Early { slots: Vec<String> },
+    #[error("the keys were rotated by somebody else at the same time; nothing is left to do")]
+    Rotated,
+    #[error("the key slots cannot be listed")]
+    List { source: Box<StoreError> },
+    #[error("there is no key slot {name} at {location}; `lifeboat key list` shows what there is")]
+    NoSuchSlot { name: String, location: String },
+    #[error("\"{text}\" matches several key slots: {}; give the full name", names.join(", "))]
+    Ambiguous { text: String, names: Vec<String> },
+    #[error(
+        "{slot} was not removed: it may be the last restorer slot, and without one nobody could read the \
+         repository; add another first"
+    )]
+    LastRestorer { slot: String },
+    #[error(
+        "the new key slot {new} is in place, but the old one, {old}, could not be deleted; delete it by hand"
+    )]
+    OldRemains { old: String, new: String, source: Box<StoreError> },
+    #[error("the exported key cannot be used: {what}")]
+    Export {
+        /// A description of the problem that never quotes the secret input.
+        what: String,
+    },
+}
+
+impl SlotError {
+    pub fn store(slot: &str, source: StoreError) -> Self {
+        SlotError::Store { slot: slot.into(), source: Box::new(source) }
+    }
+
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            SlotError::NoIdentity { .. }
+            | SlotError::WrongPassphrase { .. }
+            | SlotError::NoPassphraseSlot { .. }
+            | SlotError::NothingOpens { .. }
+            | SlotError::NeitherOpens { .. }
+            | SlotError::Export { .. } => ErrorKind::Key,
+            SlotError::NoSlots { .. } | SlotError::TooMuch { .. } | SlotError::Certificate { .. } => {
+                ErrorKind::Damage
+            }
+            SlotError::Rotated => ErrorKind::Busy,
+            SlotError::Key(source) => source.kind(),
+            SlotError::Open { source, .. } | SlotError::Seal { source, .. } => source.kind(),
+            SlotError::Store { source, .. }
+            | SlotError::List { source }
+            | SlotError::OldRemains { source, .. } => source.kind(),
+            SlotError::NoSuchSlot { .. } | SlotError::Ambiguous { .. } => ErrorKind::Usage,
+            SlotError::LastRestorer { .. } | SlotError::Early { .. } => ErrorKind::Failed,
+        }
+    }
+}

@@ -1,0 +1,281 @@
+//! Finds the key slot that the given identities can open.
+
+use std::collections::{BTreeMap, HashSet};
+
+use bytes::Bytes;
+use zeroize::Zeroizing;
+
+use crate::base::limits;
+use crate::base::limits::WORK_FACTOR_MAX;
+use crate::base::role::Role;
+use crate::crypto::identities::{Effort, IdentitySet, passphrase_work_factor};
+use crate::crypto::sealed;
+use crate::repo::config::Config;
+use crate::repo::keys::keyring::{KeyError, Keyring};
+use crate::repo::keys::slots::certificates::renewal_key;
+use crate::repo::keys::slots::contents::{Contents, Renewal, Unreadable};
+use crate::repo::keys::slots::error::SlotError;
+use crate::repo::keys::slots::{is_removed, list_slots, slot_key, slot_name};
+use crate::repo::layout::{KEYS_PREFIX, host_for_key};
+use crate::repo::objects::spare;
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::refetch::{REFETCHES_MAX, Unread};
+use crate::sys::process;
+
+/// Maximum bytes of slots held in memory during the search; a slot is about 3 KiB.
+const TRIED_MAX_BYTES: usize = 64 << 20;
+/// Maximum total work for trying passphrases, in units of scrypt's N, because a malicious store could inflate
+/// the cost. Enough for two thousand slots from this release, or 32 at the highest work factor.
+const PASSPHRASE_WORK_MAX: u64 = 32 << WORK_FACTOR_MAX;
+
+/// The caller's preferences among the slots that can be opened.
+#[derive(Clone, Debug)]
+pub struct SlotPreference<'a> {
+    /// The required role: the search continues until a slot with it opens.
+    pub role: Role,
+    /// The slot that was opened last time: it is tried first, and usually suffices.
+    pub slot: Option<&'a str>,
+}
+
+impl Default for SlotPreference<'_> {
+    fn default() -> Self {
+        Self { role: Role::Writer, slot: None }
+    }
+}
+
+/// Tries the identities until a slot with the required role opens, or returns the highest role found.
+///
+/// Slots are tried in rounds of increasing effort, so that nobody is asked for a passphrase unnecessarily.
+/// Slots with the lowest sufficient role come first, starting with those labelled with this machine's name,
+/// so a host finds its own slot without reading the others. A slot that does not match `config`, as left by
+/// an interrupted `init`, is skipped, and reported only if no other slot opens.
+pub fn open_any(
+    client: &Client,
+    config: &Config,
+    identities: &IdentitySet,
+    preference: &SlotPreference<'_>,
+) -> Result<Keyring, SlotError> {
+    let location = client.location();
+    if identities.is_empty() {
+        return Err(SlotError::NoIdentity { location });
+    }
+    let mut search = Search { client, config, identities, read: BTreeMap::new(), best: None, failure: None };
+    if let Some(slot) = preference.slot {
+        // The hint may be out of date; the search below then tries all others.
+        for effort in Effort::ALL {
+            if search.try_slot(slot, effort) && search.is_satisfied(preference.role) {
+                break;
+            }
+        }
+    }
+    if !search.is_satisfied(preference.role) {
+        search.try_all(preference)?;
+    }
+    for _ in 0..REFETCHES_MAX {
+        if search.is_satisfied(preference.role) || !search.retry_changed_slots(preference.role)? {
+            break;
+        }
+    }
+    if search.best.is_none() {
+        search.try_spares(preference.role)?;
+    }
+    if let Some(keyring) = search.best {
+        return Ok(keyring);
+    }
+    if let Some(failure) = search.failure {
+        return Err(failure);
+    }
+    let slots = search.read.len();
+    let takes_passphrase = search.read.values().filter(|sealed| passphrase_work_factor(sealed).is_some());
+    Err(match (slots, identities.count(), takes_passphrase.count()) {
+        (0, ..) => SlotError::NoSlots { location },
+        (_, (_, 0), 0) => SlotError::NoPassphraseSlot { location, slots },
+        (_, (_, 0), tried) => SlotError::WrongPassphrase { location, slots: tried },
+        (_, (0, _), _) => SlotError::NothingOpens { location, slots },
+        _ => SlotError::NeitherOpens { location, slots },
+    })
+}
+
+struct Search<'a> {
+    client: &'a Client,
+    config: &'a Config,
+    identities: &'a IdentitySet,
+    /// Slots read so far; each is only read once.
+    read: BTreeMap<String, Bytes>,
+    best: Option<Keyring>,
+    /// The first error; only reported if no slot opens.
+    failure: Option<SlotError>,
+}
+
+impl Search<'_> {
+    fn is_satisfied(&self, role: Role) -> bool {
+        self.best.as_ref().is_some_and(|keyring| keyring.role() >= role)
+    }
+
+    fn try_all(&mut self, preference: &SlotPreference<'_>) -> Result<(), SlotError> {
+        let mut slots = list_slots(self.client)?;
+        // Skip the hinted slot: it was already tried, and each wrong passphrase costs a second.
+        slots.retain(|slot| preference.slot != Some(slot.name.as_str()));
+        let host = host_for_key(&process::host_name());
+        // Try slots with a sufficient role first (lowest role first), then unparsable names, then the rest.
+        // Within a role, this host's slots come first; the stable sort keeps ties in name order.
+        slots.sort_by_key(|slot| {
+            let parts = slot.parts.as_ref();
+            let role = parts.map(|parts| parts.role);
+            (role < Some(preference.role), role, parts.is_none_or(|parts| parts.label != host))
+        });
+        slots.truncate(limits::SLOTS_MAX);
+        let names: Vec<String> = slots.into_iter().map(|slot| slot.name).collect();
+        for effort in Effort::ALL {
+            for name in self.in_order(effort, &names) {
+                if self.try_slot(&name, effort) && self.is_satisfied(preference.role) {
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Refetches the slots in case of corruption in transit, and retries any that differ. False if none does.
+    fn retry_changed_slots(&mut self, role: Role) -> Result<bool, SlotError> {
+        let mut changed = Vec::new();
+        for (name, before) in std::mem::take(&mut self.read) {
+            if self.sealed(&name)?.is_some_and(|now| now != before) {
+                changed.push(name);
+            }
+        }
+        self.try_these(role, &changed);
+        Ok(!changed.is_empty())
+    }
+
+    /// Tries the spare copies of slots that are damaged or missing in the store.
+    fn try_spares(&mut self, role: Role) -> Result<(), SlotError> {
+        let list = |source| SlotError::List { source: Box::new(source) };
+        let mut found = Vec::new();
+        let listed = self.client.list(KEYS_PREFIX).map_err(list)?;
+        let names: HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();
+        for meta in &listed {
+            let key = spare::original_of(meta.key.as_str());
+            let name = key.filter(|key| !is_removed(key, &names)).and_then(slot_name);
+            let Some(name) = name.filter(|_| found.len() < limits::SLOTS_MAX) else { continue };
+            let Some(sealed) = spare::read(self.client, &slot_key(name)?, limits::SLOT_MAX_BYTES) else {
+                continue;
+            };
+            if self.read.get(name) != Some(&sealed) {
+                self.read.insert(name.to_owned(), sealed);
+                found.push(name.to_owned());
+            }
+        }
+        self.try_these(role, &found);
+        Ok(())
+    }
+
+    fn try_these(&mut self, role: Role, names: &[String]) {
+        for effort in Effort::ALL {
+            for name in self.in_order(effort, names) {
+                if self.try_slot(&name, effort) && self.is_satisfied(role) {
+                    return;
+                }
+            }
+        }
+    }
+
+    /// The slots to try at this effort. The passphrase round gets only passphrase slots, cheapest first.
+    fn in_order(&self, effort: Effort, names: &[String]) -> Vec<String> {
+        let names = names.iter().cloned();
+        if effort != Effort::Costly {
+            return names.collect();
+        }
+        if self.identities.count().0 == 0 {
+            return Vec::new();
+        }
+        let mut costed: Vec<(u8, String)> =
+            names.filter_map(|name| Some((passphrase_work_factor(self.read.get(&name)?)?, name))).collect();
+        costed.sort_by_key(|(work_factor, _)| *work_factor);
+        let mut work = 0u64;
+        let is_affordable = |(work_factor, _): &(u8, String)| {
+            work = work.saturating_add(1u64.checked_shl((*work_factor).into()).unwrap_or(u64::MAX));
+            work <= PASSPHRASE_WORK_MAX
+        };
+        costed.into_iter().take_while(is_affordable).map(|(_, name)| name).collect()
+    }
+
+    /// Tries one slot; returns true if it opened.
+    fn try_slot(&mut self, name: &str, effort: Effort) -> bool {
+        match self.open(name, effort) {
+            Ok(None) => false,
+            Ok(Some(keyring)) => {
+                if self.best.as_ref().is_none_or(|best| best.role() < keyring.role()) {
+                    self.best = Some(keyring);
+                }
+                true
+            }
+            Err(error) => {
+                self.failure.get_or_insert(error);
+                false
+            }
+        }
+    }
+
+    fn open(&mut self, name: &str, effort: Effort) -> Result<Option<Keyring>, SlotError> {
+        let Some(sealed) = self.sealed(name)? else { return Ok(None) };
+        let opened = self
+            .identities
+            .open_slot_at(effort, &sealed)
+            .map_err(|source| SlotError::Open { slot: name.into(), source })?;
+        let Some(plaintext) = opened else { return Ok(None) };
+        let mut contents = Contents::decode(&plaintext).map_err(|why| match why {
+            Unreadable::Newer(schema) => KeyError::Newer { slot: name.into(), schema },
+            Unreadable::Malformed => {
+                KeyError::Malformed { slot: name.into(), what: "its contents are not those of a key slot" }
+            }
+        })?;
+        if contents.keys.len() < self.config.public.generations.len() {
+            self.renew(&mut contents, name)?;
+        }
+        Ok(Some(Keyring::from_contents(contents, self.config, name)?))
+    }
+
+    /// Adds keys from rotations since the slot was created. Without them, the slot can only read older data.
+    fn renew(&self, contents: &mut Contents, name: &str) -> Result<(), SlotError> {
+        let key = renewal_key(name, self.config.current())?;
+        let identities = [contents.own_identity()];
+        let open = |sealed: &Bytes| sealed::open(&identities, sealed);
+        let plain = match spare::get_verified(self.client, &key, limits::SLOT_MAX_BYTES, open) {
+            Ok(plain) => Zeroizing::new(plain),
+            Err(Unread::Store(StoreError::NotFound { .. })) => return Ok(()),
+            Err(Unread::Store(source)) => {
+                return Err(SlotError::store(name, source));
+            }
+            Err(Unread::Damaged(source)) => return Err(SlotError::Open { slot: name.into(), source }),
+        };
+        let renewal = Renewal::decode(&plain).map_err(|_| KeyError::Malformed {
+            slot: name.into(),
+            what: "its newer keys are not valid keys",
+        })?;
+        contents.keys = renewal.keys;
+        // `Keyring::from_contents` checks that the private keys match these public keys.
+        contents.public.generations.clone_from(&self.config.public.generations);
+        Ok(())
+    }
+
+    /// The bytes of a slot; `None` if it was deleted in the meantime.
+    fn sealed(&mut self, name: &str) -> Result<Option<Bytes>, SlotError> {
+        if let Some(sealed) = self.read.get(name) {
+            return Ok(Some(sealed.clone()));
+        }
+        let held: usize = self.read.values().map(Bytes::len).sum();
+        if held > TRIED_MAX_BYTES {
+            return Err(SlotError::TooMuch { location: self.client.location() });
+        }
+        match self.client.get_bounded(&slot_key(name)?, limits::SLOT_MAX_BYTES) {
+            Ok(sealed) => {
+                self.read.insert(name.into(), sealed.clone());
+                Ok(Some(sealed))
+            }
+            Err(error) if error.is_not_found() => Ok(None),
+            Err(source) => Err(SlotError::store(name, source)),
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! Records of removed key slots: `keys/<slot>.removed`.
+//!
+//! A replica that missed a deletion still has the slot. The slot would open the repository there, and could
+//! be mistaken for an object that the other replicas have lost. So a removal leaves a signed record on every
+//! replica, which lets any machine repeat the deletion without a key. A slot may be removed by a restorer, or
+//! by its own key, as when a passphrase is changed.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::base::limits;
+use crate::base::role::Role;
+use crate::crypto::sign::PublicKey;
+use crate::repo::config::{Config, PublicHalves, RepositoryId};
+use crate::repo::keys::certificate::Certificate;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::keys::slots::certificates::certificate_of;
+use crate::repo::keys::slots::error::SlotError;
+use crate::repo::layout::KEYS_PREFIX;
+use crate::repo::objects::record;
+use crate::repo::objects::spare;
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+
+pub const SUFFIX: &str = ".removed";
+const SCHEMA: &str = "lifeboat.removal/1";
+const SIGN_CONTEXT: &str = "removal";
+
+#[derive(Serialize, Deserialize)]
+struct Removal {
+    schema: String,
+    slot: String,
+}
+
+/// Writes a removal record for `slot`, signed with `keyring`. Idempotent.
+pub(super) fn note(client: &Client, keyring: &Keyring, slot: &str) -> Result<(), SlotError> {
+    let body = Removal { schema: SCHEMA.into(), slot: slot.into() };
+    // Serialising two strings cannot fail.
+    let body = record::encode(keyring, SIGN_CONTEXT, &body).expect("serialisable");
+    let key =
+        Key::new(format!("{KEYS_PREFIX}{slot}{SUFFIX}")).map_err(|source| SlotError::store(slot, source))?;
+    match spare::create(client, &key, Bytes::from(body)) {
+        Ok(()) | Err(StoreError::AlreadyExists { .. }) => Ok(()),
+        Err(source) => Err(SlotError::store(slot, source)),
+    }
+}
+
+/// Verifies that `body` is a removal record for `slot` in this repository, and returns its signer.
+pub(super) fn decode(root: &PublicKey, id: RepositoryId, slot: &str, body: &[u8]) -> Option<Certificate> {
+    let (removal, by) = record::decode_for::<Removal>(root, id, SIGN_CONTEXT, body).ok()?;
+    (removal.slot == slot).then_some(by)
+}
+
+/// Maps each removed slot that still has objects in `listed` to the names of those objects.
+pub(in crate::repo) fn remains<'a>(
+    client: &Client,
+    listed: impl Iterator<Item = &'a str> + Clone,
+) -> BTreeMap<String, BTreeSet<String>> {
+    let slot_of = |key: &'a str| key.strip_prefix(KEYS_PREFIX)?.rsplit_once('.').map(|(slot, _)| slot);
+    let objects = spare::doubled(listed);
+    let removed = objects.iter().filter_map(|key| key.strip_prefix(KEYS_PREFIX)?.strip_suffix(SUFFIX));
+    let mut remains: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for slot in removed {
+        let left = objects.iter().filter(|key| slot_of(key) == Some(slot) && !key.ends_with(SUFFIX));
+        let left: BTreeSet<String> = left.map(|key| (*key).to_owned()).collect();
+        if !left.is_empty() {
+            remains.insert(slot.to_owned(), left);
+        }
+    }
+    if remains.is_empty() {
+        return remains;
+    }
+    // Verify the removal records: anyone with write access could have forged them.
+    match Config::load(client) {
+        Ok(config) => remains.retain(|slot, _| is_removed(client, &config.public, slot)),
+        Err(_) => remains.clear(),
+    }
+    remains
+}
+
+/// Whether a valid record says that `slot` was removed.
+pub(in crate::repo) fn is_removed(client: &Client, public: &PublicHalves, slot: &str) -> bool {
+    let own = certificate_of(client, public, slot).ok().map(|own| own.public_key);
+    let decode = |body: &Bytes| {
+        let by = decode(&public.signer, public.id, slot, body).ok_or(())?;
+        (by.role == Role::Restorer || own == Some(by.public_key)).then_some(()).ok_or(())
+    };
+    let key = Key::new(format!("{KEYS_PREFIX}{slot}{SUFFIX}"));
+    key.is_ok_and(|key| spare::get_verified(client, &key, limits::SLOT_MAX_BYTES, decode).is_ok())
+}
+
+/// Deletes one leftover of a removed slot, with its spare copy. A `key` outside `keys/` is left alone.
+pub(crate) fn delete_remnant(client: &Client, key: &Key) -> Result<(), StoreError> {
+    if key.as_str().starts_with(KEYS_PREFIX) { spare::delete(client, key) } else { Ok(()) }
+}
+
+/// Deletes the leftovers of removed slots from all replicas. Returns the names of those slots.
+pub fn repeat(client: &Client) -> Result<Vec<String>, SlotError> {
+    let listed = client.list(KEYS_PREFIX).map_err(|source| SlotError::List { source: Box::new(source) })?;
+    let remains = remains(client, listed.iter().map(|meta| meta.key.as_str()));
+    for (slot, keys) in &remains {
+        for key in keys {
+            let deleted = Key::new(key.clone()).and_then(|key| spare::delete(client, &key));
+            deleted.map_err(|source| SlotError::store(slot, source))?;
+        }
+    }
+    Ok(remains.into_keys().collect())
+}

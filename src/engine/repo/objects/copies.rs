@@ -1,0 +1,159 @@
+//! Finds intact copies of damaged objects in other replicas.
+//!
+//! Stores have no keys, so they cannot distinguish an intact object from a damaged one; this module can. The
+//! store then replaces the damaged copies with the intact one.
+
+use std::ops::Range;
+
+use bytes::Bytes;
+
+use crate::base::ids::{ChunkId, ChunkKind, PackName};
+use crate::base::limits;
+use crate::index::rows::PackRow;
+use crate::index::segment::{decode_segment, segment_name};
+use crate::pack::directory::Directory;
+use crate::pack::reader::{PackReader, chunk_id, pack_name};
+use crate::repo::config::Config;
+use crate::repo::keys::keyring::{KeyError, Keyring};
+use crate::repo::keys::publisher::verify_segment;
+use crate::repo::keys::slots::companions;
+use crate::repo::objects::evidence::{self, EVIDENCE_PREFIX, EvidenceError, RUNBOOKS_PREFIX};
+use crate::repo::objects::spare;
+use crate::repo::objects::spare::Pair;
+use crate::repo::validity::{epoch, epoch_store, forget};
+use crate::repo::wal::name::Stored;
+use crate::repo::wal::object;
+use crate::repo::{layout, snapshot};
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+
+/// The result of verifying one copy of an object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Verdict {
+    Good,
+    Bad,
+    /// The copy cannot be verified, at least not with this key slot.
+    Unknown,
+}
+
+/// True if the store has replicas.
+pub fn has_copies(client: &Client) -> bool {
+    client.store().replicas().is_some()
+}
+
+pub fn slice(key: &Key, body: &Bytes, range: Range<u64>) -> Result<Bytes, StoreError> {
+    let size = body.len() as u64;
+    if range.start > range.end || range.end > size {
+        return Err(StoreError::ShortRead { location: "a copy".into(), key: key.to_string(), range, size });
+    }
+    // Both bounds were checked above.
+    Ok(body.slice(range.start as usize..range.end as usize))
+}
+
+/// Verifies `body` as the contents of `key`; a pack is compared with its row in the index.
+pub fn verdict(
+    keyring: &Keyring,
+    packs: &dyn Fn(&PackName) -> Option<PackRow>,
+    key: &Key,
+    body: &Bytes,
+) -> Verdict {
+    let of = |good: bool| if good { Verdict::Good } else { Verdict::Bad };
+    let text = key.as_str();
+    if text == "config" {
+        return of(Config::decode(body, "a copy").is_ok());
+    }
+    if let Some(Ok(original)) = spare::original_of(text).map(Key::new) {
+        return of(spare::decode(&original, body).is_some());
+    }
+    if text.starts_with(layout::KEYS_PREFIX) {
+        return companions::is_sound(keyring, text, body).map_or(Verdict::Unknown, of);
+    }
+    if text.starts_with(epoch::PREFIX) {
+        return of(epoch_store::is_sound(keyring, text, body));
+    }
+    if text.starts_with(layout::DECISIONS_PREFIX) {
+        return of(forget::decode(keyring, key, body).is_ok());
+    }
+    if segment_name(text).is_some() {
+        let segment = decode_segment(keyring.index_identities(), body);
+        return of(segment.is_ok_and(|segment| verify_segment(keyring, &segment).is_ok()));
+    }
+    if let Some((host, id)) = snapshot::parse_key(text) {
+        return match keyring.meta_identities("verifying copies") {
+            Ok(_) => match snapshot::decode(keyring, host, &id, body) {
+                Err(snapshot::SnapshotError::Unchecked { .. }) => Verdict::Unknown,
+                decoded => of(decoded.is_ok()),
+            },
+            Err(_) => Verdict::Unknown,
+        };
+    }
+    if [EVIDENCE_PREFIX, RUNBOOKS_PREFIX, layout::HOSTS_PREFIX].iter().any(|prefix| text.starts_with(prefix))
+    {
+        return match evidence::verify(keyring, key, body) {
+            Ok(()) => Verdict::Good,
+            Err(EvidenceError::Key(_)) => Verdict::Unknown,
+            Err(_) => Verdict::Bad,
+        };
+    }
+    if let Some(stored) = Stored::parse(key) {
+        return match keyring.need_newest().and_then(|()| object::identities(keyring, stored.file)) {
+            Ok(identities) => of(object::open(keyring, identities, key, body).is_ok()),
+            Err(_) => Verdict::Unknown,
+        };
+    }
+    let Some(row) = pack_name(text).and_then(|name| packs(&name)) else { return Verdict::Unknown };
+    sound_directory(keyring, &row, key, body).map_or(Verdict::Unknown, |found| of(found.is_some()))
+}
+
+/// Compares `key` with its spare copy. An invalid object without an intact spare is `Lost`.
+pub fn compare_spare(client: &Client, keyring: &Keyring, key: &Key) -> Result<Pair, StoreError> {
+    let judge = |body: &Bytes| verdict(keyring, &|_| None, key, body);
+    Ok(match spare::compare(client, key)? {
+        Pair::Alone(body) | Pair::SpareDamaged(body) if judge(&body) == Verdict::Bad => Pair::Lost,
+        Pair::Disputed(body) if judge(&body) == Verdict::Good => Pair::SpareDamaged(body),
+        Pair::Disputed(_) => Pair::Lost,
+        pair => pair,
+    })
+}
+
+/// True if `keyring` belongs to the repository in `client`, whose config is lost: it verifies some object.
+pub fn is_of(client: &Client, keyring: &Keyring) -> Result<bool, StoreError> {
+    /// Maximum number of objects tried in each folder.
+    const TRIED: usize = 64;
+    for folder in [layout::KEYS_PREFIX, "snapshots/", "index/"] {
+        let listed = client.list(folder)?;
+        // A spare copy is intact whatever the key.
+        for meta in listed.iter().filter(|meta| spare::original_of(meta.key.as_str()).is_none()).take(TRIED) {
+            match client.get_bounded(&meta.key, limits::SEGMENT_MAX_BYTES) {
+                Ok(body) if verdict(keyring, &|_| None, &meta.key, &body) == Verdict::Good => {
+                    return Ok(true);
+                }
+                Err(error) if !error.is_of_one_object() => return Err(error),
+                _ => {}
+            }
+        }
+    }
+    Ok(false)
+}
+
+/// The directory of the pack `row`, if `body` is the complete pack and every chunk in it matches its id.
+pub fn sound_directory(
+    keyring: &Keyring,
+    row: &PackRow,
+    key: &Key,
+    body: &Bytes,
+) -> Result<Option<Directory>, KeyError> {
+    let identities = match row.kind {
+        ChunkKind::Data => keyring.data_identities("verifying copies"),
+        ChunkKind::Meta => keyring.meta_identities("verifying copies"),
+    }?;
+    if row.sealed_len != body.len() as u64 {
+        return Ok(None);
+    }
+    let mut fetch = |range| slice(key, body, range);
+    let chunk_key = keyring.chunk_key(row.kind);
+    let is_right = |kind, id: &ChunkId, chunk: &[u8]| kind == row.kind && chunk_id(&chunk_key, chunk) == *id;
+    let reader = PackReader::open(identities, row.sealed_len, fetch);
+    Ok(reader.and_then(|reader| reader.read_whole(&mut fetch, is_right)).ok())
+}

@@ -1,0 +1,21 @@
+//! The only way to delete an object from outside `store`, and it is private to `repo`.
+//!
+//! `repo` deletes its own bookkeeping: sessions, removed key slots, replaced lists. Every other module needs
+//! one of the types of `census::clearance`, so code that forgets to ask the census does not compile.
+
+use crate::store::client::{Client, DeletePermit};
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+
+struct Permit;
+
+impl DeletePermit for Permit {}
+
+pub(in crate::repo) fn one(client: &Client, key: &Key) -> Result<(), StoreError> {
+    all(client, std::slice::from_ref(key))
+}
+
+/// Deletes `keys` in any order.
+pub(in crate::repo) fn all(client: &Client, keys: &[Key]) -> Result<(), StoreError> {
+    client.delete_permitted(Permit, keys)
+}

@@ -1,0 +1,42 @@
+//! Finds spare copies of objects that were deleted on purpose.
+//!
+//! A lost object also leaves its spare copy behind, and is restored from it. But deleted objects must not
+//! come back, least of all a removed key, so this module identifies the spares that are no longer needed.
+
+use std::collections::{BTreeSet, HashSet};
+
+use crate::base::ids::SnapshotId;
+use crate::repo::keys::rotate;
+use crate::repo::keys::slots::removal;
+use crate::repo::layout::{self, CONFIG_KEY};
+use crate::repo::objects::spare;
+use crate::repo::open::Repository;
+use crate::repo::snapshot;
+use crate::repo::validity::forget::{DecisionError, Decisions};
+use crate::repo::validity::{epoch, epoch_store, forget};
+use crate::store::ObjectMeta;
+
+/// Deliberately deleted objects whose spare copy remains. `listed` must cover the whole repository.
+pub fn leftovers(repository: &Repository, listed: &[ObjectMeta]) -> Result<BTreeSet<String>, DecisionError> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let names: HashSet<&str> = listed.iter().map(|meta| meta.key.as_str()).collect();
+    let mut left = spare::doubled(names.iter().copied());
+    left.retain(|name| *name != CONFIG_KEY && !names.contains(name));
+    let has = |prefix: &str| left.iter().any(|name| name.starts_with(prefix));
+    let newest = if has(epoch::PREFIX) { Some(epoch_store::newest_intact(client, keyring)?) } else { None };
+    let mut spent: Vec<String> = Vec::new();
+    if has(layout::DECISIONS_PREFIX) {
+        let stored: HashSet<SnapshotId> =
+            names.iter().filter_map(|name| snapshot::parse_key(name)).map(|(_, id)| id).collect();
+        let decisions = Decisions::read(client, keyring)?;
+        spent.extend(decisions.spent(&stored).iter().map(|one| forget::name_of(&one.name)));
+    }
+    let removed = removal::remains(client, names.iter().copied());
+    left.retain(|name| {
+        newest.as_ref().is_some_and(|newest| epoch_store::is_spent(name, newest))
+            || spent.iter().any(|key| key == name)
+            || removed.values().any(|keys| keys.contains(*name))
+            || rotate::is_outdated(name, repository.config().current())
+    });
+    Ok(left.into_iter().map(str::to_owned).collect())
+}

@@ -1,0 +1,10 @@
+//! What objects of several kinds share: signed records, spare copies, copies on replicas, and deletion.
+
+pub mod aside;
+pub mod copies;
+pub(super) mod delete;
+pub mod evidence;
+pub mod leftovers;
+pub mod noted;
+pub mod record;
+pub mod spare;

@@ -1,0 +1,196 @@
+//! This machine's record of a repository: its fingerprint, and the slot that opened it.
+//!
+//! The record is keyed by location, not by repository id, because an attacker who replaces a whole repository
+//! also replaces its id. Symbolic links in the location are not resolved, because an attacker could put a
+//! link there as well. A pin expresses trust and is only changed by `lifeboat key trust`. The slot is merely
+//! a hint that avoids trying every slot, and is ignored if it is wrong.
+
+use std::path::{Path, PathBuf};
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::role::Role;
+use crate::repo::config::{ConfigError, Fingerprint};
+use crate::repo::keys::slots::name::SlotName;
+use crate::sys::error::SysError;
+use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
+
+const FILE_MAX_BYTES: u64 = 4096;
+
+/// The repository does not match its pin, or the pin cannot be used.
+#[derive(Debug, thiserror::Error)]
+pub enum PinError {
+    /// A different repository has replaced the pinned one.
+    #[error(
+        "the repository at {location} has fingerprint {found}, but this machine knows it as {pinned}; \
+         somebody may have put another repository in its place; nothing was read or written"
+    )]
+    Other { location: String, found: Fingerprint, pinned: String },
+    #[error("{} should hold the fingerprint of the repository at {location}, but does not", .path.display())]
+    Damaged { location: String, path: PathBuf },
+    #[error("this machine cannot keep or compare the fingerprint of the repository at {location}")]
+    Local { location: String, source: SysError },
+}
+
+impl PinError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            PinError::Other { .. } | PinError::Damaged { .. } => ErrorKind::Key,
+            PinError::Local { source, .. } => source.kind(),
+        }
+    }
+}
+
+/// The record of the repository at one location.
+#[derive(Clone, Debug)]
+pub struct Known {
+    location: String,
+    directory: PathBuf,
+    place: String,
+}
+
+impl Known {
+    /// Uses the record in the state directory `state` for the repository at `location`.
+    pub fn of(state: &Path, location: &str) -> Self {
+        // Make paths absolute, so that the pin does not depend on the working directory.
+        let is_path = !location.contains("://");
+        let absolute = is_path.then(|| std::path::absolute(location).ok()).flatten();
+        let absolute = absolute.as_deref().unwrap_or(Path::new(location));
+        let place = blake3::hash(absolute.as_os_str().as_encoded_bytes()).to_hex()[..32].to_owned();
+        Self { location: location.to_owned(), directory: state.join("known"), place }
+    }
+
+    /// A short hash of the location, for use in directory names.
+    pub fn short(&self) -> &str {
+        &self.place[..8]
+    }
+
+    /// The pinned fingerprint, as written; `None` before the first use.
+    pub fn pinned(&self) -> Result<Option<String>, PinError> {
+        match read_bounded(&self.path(), FILE_MAX_BYTES) {
+            Ok(bytes) => Ok(Some(String::from_utf8_lossy(&bytes).trim().to_owned())),
+            Err(error) if error.is_not_found() => Ok(None),
+            Err(source) => Err(PinError::Local { location: self.location.clone(), source }),
+        }
+    }
+
+    /// Fails if the fingerprint is not the pinned one; returns false if there is no pin.
+    pub fn check(&self, found: &Fingerprint) -> Result<bool, PinError> {
+        let Some(pinned) = self.pinned()? else { return Ok(false) };
+        match found.check_pinned(&pinned, "the state directory") {
+            Ok(()) => Ok(true),
+            Err(ConfigError::Fingerprint { expected, .. }) => {
+                Err(PinError::Other { location: self.location.clone(), found: *found, pinned: expected })
+            }
+            Err(_) => Err(PinError::Damaged { location: self.location.clone(), path: self.path() }),
+        }
+    }
+
+    pub fn pin(&self, fingerprint: &Fingerprint) -> Result<(), PinError> {
+        create_private_dir(&self.directory)
+            .and_then(|()| atomic_write(&self.path(), format!("{}\n", fingerprint.to_hex()).as_bytes()))
+            .map_err(|source| PinError::Local { location: self.location.clone(), source })
+    }
+
+    pub fn slot(&self, role: Role) -> Option<String> {
+        let bytes = read_bounded(&self.slot_path(role), FILE_MAX_BYTES).ok()?;
+        let name = String::from_utf8(bytes).ok()?.trim().to_owned();
+        // An invalid name would only fail later, with a worse message.
+        SlotName::parse(&name).map(|_| name)
+    }
+
+    /// The slot to try first for `role`: its own, or one that a lesser command has used and that suffices.
+    pub fn likely_slot(&self, role: Role) -> Option<String> {
+        let suffices = |name: &String| SlotName::parse(name).is_some_and(|name| name.role >= role);
+        self.slot(role).or_else(|| self.slot(Role::Writer).filter(suffices))
+    }
+
+    pub fn remember_slot(&self, role: Role, name: &str) {
+        if SlotName::parse(name).is_none() || self.slot(role).as_deref() == Some(name) {
+            return;
+        }
+        // Without the hint, the next run only takes longer.
+        let _ = create_private_dir(&self.directory)
+            .and_then(|()| atomic_write(&self.slot_path(role), format!("{name}\n").as_bytes()));
+    }
+
+    fn path(&self) -> PathBuf {
+        self.directory.join(&self.place)
+    }
+
+    fn slot_path(&self, role: Role) -> PathBuf {
+        self.directory.join(format!("{}.{role}", self.place))
+    }
+}
+
+/// True if this machine has pinned `fingerprint`, whatever the location. Works without the repository.
+pub fn is_known(state: &Path, fingerprint: &Fingerprint) -> bool {
+    let pins = std::fs::read_dir(state.join("known")).into_iter().flatten().flatten();
+    let is_it = |path: PathBuf| {
+        let pinned = read_bounded(&path, FILE_MAX_BYTES).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+        pinned.is_some_and(|pinned| pinned.trim() == fingerprint.to_hex())
+    };
+    pins.map(|entry| entry.path()).any(is_it)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::{Known, PinError};
+    use crate::base::error_kind::ErrorKind;
+    use crate::base::role::Role;
+    use crate::repo::config::Fingerprint;
+
+    #[test]
+    fn the_first_fingerprint_is_unknown_and_any_other_than_the_pinned_is_refused() {
+        let state = tempfile::tempdir().unwrap();
+        let known = Known::of(state.path(), "/backup/repo");
+        let (ours, theirs) = (Fingerprint([1; 32]), Fingerprint([2; 32]));
+        assert!(!known.check(&ours).unwrap());
+        known.pin(&ours).unwrap();
+        assert!(known.check(&ours).unwrap());
+        let error = known.check(&theirs).unwrap_err();
+        assert!(matches!(error, PinError::Other { .. }), "{error}");
+        assert_eq!(error.kind(), ErrorKind::Key);
+        assert!(error.to_string().contains(&ours.to_string()), "{error}");
+        known.pin(&theirs).unwrap();
+        assert!(known.check(&theirs).unwrap());
+        let elsewhere = Known::of(state.path(), "/backup/other");
+        assert!(!elsewhere.check(&ours).unwrap());
+    }
+
+    #[test]
+    fn a_pin_that_was_damaged_opens_nothing() {
+        let state = tempfile::tempdir().unwrap();
+        let known = Known::of(state.path(), "/backup/repo");
+        known.pin(&Fingerprint([1; 32])).unwrap();
+        for text in ["", "0101", "not a fingerprint"] {
+            std::fs::write(known.path(), text).unwrap();
+            let error = known.check(&Fingerprint([1; 32])).unwrap_err();
+            assert!(matches!(error, PinError::Damaged { .. }), "{error}");
+            assert_eq!(error.kind(), ErrorKind::Key);
+        }
+    }
+
+    #[test]
+    fn a_relative_place_is_the_same_as_its_absolute_one() {
+        let state = tempfile::tempdir().unwrap();
+        Known::of(state.path(), "repo").pin(&Fingerprint([1; 32])).unwrap();
+        let absolute = std::path::absolute("repo").unwrap();
+        assert!(Known::of(state.path(), absolute.to_str().unwrap()).pinned().unwrap().is_some());
+    }
+
+    #[test]
+    fn a_slot_is_remembered_for_its_role_and_anything_else_is_passed_over() {
+        let state = tempfile::tempdir().unwrap();
+        let known = Known::of(state.path(), "s3://bucket/prefix");
+        assert_eq!(known.slot(Role::Writer), None);
+        known.remember_slot(Role::Writer, "writer-web1-00000000");
+        known.remember_slot(Role::Restorer, "the exported key");
+        assert_eq!(known.slot(Role::Writer).as_deref(), Some("writer-web1-00000000"));
+        assert_eq!(known.likely_slot(Role::Restorer), None);
+        known.remember_slot(Role::Writer, "restorer-web1-00000000");
+        assert_eq!(known.likely_slot(Role::Restorer).as_deref(), Some("restorer-web1-00000000"));
+        assert_eq!(known.slot(Role::Restorer), None);
+        std::fs::write(known.slot_path(Role::Writer), "../../etc/passwd").unwrap();
+        assert_eq!(known.slot(Role::Writer), None);
+    }
+}

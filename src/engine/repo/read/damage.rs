@@ -1,0 +1,250 @@
+//! Damage found by checks and restores, and damage that somebody has accepted.
+//!
+//! A damaged pack has the right name and often the right length, so only reading it reveals the damage.
+//! Backups use this record to store the lost data again. The newest record signed by a maintainer or restorer
+//! applies; otherwise any writer could force every backup to store everything again. If the repository cannot
+//! be written, a file in the state directory is used instead.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::PathBuf;
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::ids::{ChunkId, PackName, SnapshotId};
+use crate::base::role::Role;
+use crate::base::time::Timestamp;
+use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New};
+use crate::repo::open::Repository;
+use crate::store::key::Key;
+use crate::sys::error::SysError;
+use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
+
+/// The prefix of the records, which are numbered.
+const PLACE: [&str; 2] = ["checks", "damage"];
+/// Maximum retries when concurrent checks take the next number first.
+const RETRIES_MAX: u32 = 16;
+const FILE_MAX_BYTES: u64 = 64 << 20;
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BadPack {
+    /// True if nothing in the pack can be read.
+    #[serde(default)]
+    pub is_lost: bool,
+    /// Unreadable blocks, by their offsets in the pack's plaintext.
+    #[serde(default)]
+    pub blocks: BTreeSet<u32>,
+    /// Chunks that do not match their ids.
+    #[serde(default)]
+    pub chunks: BTreeSet<ChunkId>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct KnownDamage {
+    #[serde(default)]
+    pub packs: BTreeMap<PackName, BadPack>,
+    /// The snapshots that lacked data at the last check, so that retention keeps an intact one beside them.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub snapshots: BTreeSet<SnapshotId>,
+    /// Accepted damage: maps `"<finding code> <object>"` to the parts that were damaged at the time. Further
+    /// or different damage to the same object is reported as new.
+    #[serde(default, rename = "accepts")]
+    pub accepted: BTreeMap<String, BTreeSet<String>>,
+}
+
+/// The part name that denotes a whole object.
+pub const WHOLE: &str = "all";
+
+#[derive(Debug)]
+pub enum Kept {
+    /// In the repository, for every host.
+    InRepository,
+    /// Only on this machine, because writing to the repository failed with this error.
+    Here(EvidenceError),
+}
+
+pub(in crate::repo) fn directory() -> String {
+    format!("{EVIDENCE_PREFIX}{}/", PLACE.join("/"))
+}
+
+fn file(repository: &Repository) -> PathBuf {
+    repository.state_dir().join("damage.json")
+}
+
+/// The known damage of `repository`. Unreadable records are ignored, because backups must continue.
+pub fn load(repository: &Repository) -> KnownDamage {
+    let mut known = match list(repository).and_then(|keys| newest(repository, &keys)) {
+        Ok(found) => found.map(|(_, known)| known).unwrap_or_default(),
+        Err(error) => {
+            let why = std::error::Error::source(&error).map_or_else(String::new, |why| format!(": {why}"));
+            let text = format!("{error}{why}; damage found by earlier checks is ignored");
+            repository.listener().warn(&text);
+            KnownDamage::default()
+        }
+    };
+    let here = read_bounded(&file(repository), FILE_MAX_BYTES).ok();
+    if let Some(here) = here.and_then(|bytes| serde_json::from_slice::<KnownDamage>(&bytes).ok()) {
+        known.packs.extend(here.packs);
+        known.snapshots.extend(here.snapshots);
+        known.accepted.extend(here.accepted);
+    }
+    known
+}
+
+/// The numbered objects. Any role can write here, so any number of them may be invalid.
+fn list(repository: &Repository) -> Result<BTreeMap<u32, Key>, EvidenceError> {
+    let directory = directory();
+    let numbered = |key: Key| {
+        let name = key.as_str().strip_prefix(&directory)?;
+        Some((name.parse().ok().filter(|number| format!("{number:08}") == name)?, key))
+    };
+    Ok(evidence::list(repository.client(), &directory)?.into_iter().filter_map(numbered).collect())
+}
+
+/// The newest valid record among `keys`, with its number.
+fn newest(
+    repository: &Repository,
+    keys: &BTreeMap<u32, Key>,
+) -> Result<Option<(u32, KnownDamage)>, EvidenceError> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    for (&number, key) in keys.iter().rev() {
+        match evidence::get::<KnownDamage>(client, keyring, key) {
+            Ok(found) if evidence::require_signer(&found, Role::Maintainer).is_ok() => {
+                return Ok(Some((number, found.record.body)));
+            }
+            Err(error @ EvidenceError::Store { .. }) => return Err(error),
+            // Damaged, or signed by an unauthorised role: try the previous record.
+            _ => {}
+        }
+    }
+    Ok(None)
+}
+
+/// Saves `known` as the current damage, signed as `host`. Removes damage that is in `before` but not in
+/// `known`, and keeps what others have recorded in the meantime.
+pub fn save(
+    repository: &Repository,
+    before: &KnownDamage,
+    known: &KnownDamage,
+    host: &str,
+    time: Timestamp,
+) -> Result<Kept, SysError> {
+    let place = file(repository);
+    let error = match publish(repository, before, known, host, time) {
+        Ok(()) => {
+            remove_if_present(&place)?;
+            return Ok(Kept::InRepository);
+        }
+        Err(error) => error,
+    };
+    create_private_dir(&repository.state_dir())?;
+    atomic_write(&place, &serde_json::to_vec(known).unwrap_or_default())?;
+    Ok(Kept::Here(error))
+}
+
+fn publish(
+    repository: &Repository,
+    before: &KnownDamage,
+    known: &KnownDamage,
+    host: &str,
+    time: Timestamp,
+) -> Result<(), EvidenceError> {
+    let mut attempts = 0;
+    loop {
+        let keys = list(repository)?;
+        let (number, last) = newest(repository, &keys)?.unwrap_or_default();
+        let all = last.clone().updated(before, known);
+        if all == last {
+            return Ok(());
+        }
+        // An unauthorised role may have taken the next numbers. Retries skip ahead in case the listing lags.
+        let free = (number.saturating_add(1 + attempts)..u32::MAX).find(|next| !keys.contains_key(next));
+        let name = format!("{:08}", free.unwrap_or(u32::MAX));
+        let key = evidence::key(EVIDENCE_PREFIX, &[PLACE[0], PLACE[1], &name])?;
+        let new = New { key: &key, audience: Audience::Everyone, host, time };
+        match evidence::put(repository.client(), repository.keyring(), &new, &all) {
+            // Another check took this number first.
+            Err(EvidenceError::Taken { .. }) if attempts < RETRIES_MAX => attempts += 1,
+            put => return put,
+        }
+    }
+}
+
+impl KnownDamage {
+    /// Replaces the entries of `before` with those of `known`, keeping all others.
+    fn updated(mut self, before: &KnownDamage, known: &KnownDamage) -> Self {
+        self.packs.retain(|pack, bad| before.packs.get(pack) != Some(bad));
+        self.accepted.retain(|key, parts| before.accepted.get(key) != Some(parts));
+        self.snapshots = &(&self.snapshots - &before.snapshots) | &known.snapshots;
+        for (pack, bad) in &known.packs {
+            let all = self.packs.entry(*pack).or_default();
+            all.is_lost |= bad.is_lost;
+            all.blocks.extend(&bad.blocks);
+            all.chunks.extend(&bad.chunks);
+        }
+        for (key, parts) in &known.accepted {
+            self.accepted.entry(key.clone()).or_default().extend(parts.iter().cloned());
+        }
+        self
+    }
+
+    /// True if all of `parts` have been accepted under `key`.
+    pub fn has_accepted(&self, key: &str, parts: &BTreeSet<String>) -> bool {
+        self.accepted.get(key).is_some_and(|known| known.contains(WHOLE) || parts.is_subset(known))
+    }
+}
+
+impl BadPack {
+    /// The damaged parts of the pack.
+    pub fn parts(&self) -> BTreeSet<String> {
+        let blocks = self.blocks.iter().map(|offset| part_of_block(*offset));
+        let chunks = self.chunks.iter().map(part_of_chunk);
+        self.is_lost.then(|| WHOLE.to_owned()).into_iter().chain(blocks).chain(chunks).collect()
+    }
+}
+
+pub fn part_of_block(offset: u32) -> String {
+    format!("block {offset}")
+}
+
+pub fn part_of_chunk(chunk: &ChunkId) -> String {
+    format!("chunk {chunk}")
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use super::{BadPack, KnownDamage, WHOLE};
+    use crate::base::ids::PackName;
+
+    fn known(packs: &[u8], accepted: &[&str]) -> KnownDamage {
+        let bad = |name: &u8| (PackName([*name; 16]), BadPack { is_lost: true, ..BadPack::default() });
+        KnownDamage {
+            snapshots: Default::default(),
+            packs: packs.iter().map(bad).collect(),
+            accepted: accepted.iter().map(|key| ((*key).to_owned(), BTreeSet::new())).collect(),
+        }
+    }
+
+    #[test]
+    fn checks_that_run_at_the_same_time_lose_nothing_of_each_other() {
+        // This one began with 1 and 2, found 2 sound and 3 damaged; another one has found 4 since.
+        let recorded = known(&[1, 2, 4], &["a", "b"]);
+        let all = recorded.updated(&known(&[1, 2], &["a"]), &known(&[1, 3], &["c"]));
+        assert_eq!(all, known(&[1, 3, 4], &["b", "c"]));
+    }
+    #[test]
+    fn what_was_accepted_covers_no_more_than_was_damaged_then() {
+        let parts = |all: &[&str]| all.iter().map(|part| (*part).to_owned()).collect::<BTreeSet<String>>();
+        let of = |all: &[&str]| KnownDamage {
+            accepted: [("pack-damaged packs/00".to_owned(), parts(all))].into(),
+            ..KnownDamage::default()
+        };
+        let has =
+            |known: &KnownDamage, all: &[&str]| known.has_accepted("pack-damaged packs/00", &parts(all));
+        let two = of(&["block 0", "block 9"]);
+        assert!(has(&two, &["block 9"]) && !has(&two, &["block 9", "block 10"]) && !has(&two, &[WHOLE]));
+        assert!(has(&of(&[WHOLE]), &["block 10"]));
+        assert!(!two.has_accepted("pack-missing packs/00", &parts(&["block 0"])));
+    }
+}

@@ -1,0 +1,201 @@
+//! Adds a snapshot to its host's chain: each holds its predecessor's hash, so that a lost one leaves a gap.
+//!
+//! The chain continues from the head that this machine remembers (`repo::snapshot::remembered`), or from a newer record
+//! in the store. If the head is lost, the next snapshot follows it all the same, and its gap shows the loss
+//! to every machine.
+
+use std::cmp::Reverse;
+use std::collections::HashSet;
+use std::path::PathBuf;
+
+use bytes::Bytes;
+
+use crate::base::ids::{ObjectHash, SnapshotId};
+use crate::base::limits;
+use crate::base::time::Timestamp;
+use crate::repo::census::Standing;
+use crate::repo::census::records::Records;
+use crate::repo::layout::host_for_key;
+use crate::repo::open::Repository;
+use crate::repo::snapshot::remembered::{self, Head};
+use crate::repo::snapshot::{Snapshot, SnapshotError, decode, parse_key};
+use crate::repo::validity::epoch::Epoch;
+use crate::store::ObjectMeta;
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::store::refetch::get_settled;
+use crate::sys::error::SysError;
+use crate::sys::file::create_private_dir;
+use crate::sys::lock::{Lock, acquire_waiting};
+
+/// How many of its predecessors a head remembers.
+const EARLIER_MAX: usize = 256;
+/// No backup has a sequence number above this; following a forged one would use up the numbers.
+const SEQUENCE_MAX: u64 = 1 << 62;
+
+#[derive(Debug, thiserror::Error)]
+pub enum ChainError {
+    #[error("the host's earlier snapshots cannot be listed")]
+    Store(#[source] StoreError),
+    #[error("cannot record the host's newest snapshot")]
+    Local(#[source] SysError),
+}
+
+/// The exclusive right to add the next snapshot, held by one process of this host at a time.
+#[derive(Debug)]
+pub struct Chain {
+    state_dir: PathBuf,
+    /// The host's name as in keys.
+    host: String,
+    /// `None` without a state directory. Concurrent backups may then fork the chain, which `check` reports.
+    _lock: Option<Lock>,
+    /// The number of the next snapshot.
+    sequence: u64,
+    /// The value of the next snapshot's `previous` field.
+    previous: Option<ObjectHash>,
+    follows_loss: bool,
+    earlier: Vec<SnapshotId>,
+    /// The store's timestamps of the host's snapshots, plus the head's commit time by the local clock.
+    pub stored: Vec<Timestamp>,
+}
+
+impl Chain {
+    /// Finds the end of `host`'s chain and reserves it; `epoch` is the record that the backup has read.
+    pub fn hold(repository: &Repository, host: &str, epoch: &Epoch) -> Result<Self, ChainError> {
+        let (client, state_dir, host) = (repository.client(), repository.history_dir(), host_for_key(host));
+        let dir = remembered::directory(&state_dir);
+        let lock = create_private_dir(&dir).ok();
+        let lock = lock.and_then(|()| acquire_waiting(&dir.join(format!("{host}.lock"))).ok());
+        let head = Head::read(&state_dir, &host);
+        let mut listed = client.list(&format!("snapshots/{host}/")).map_err(ChainError::Store)?;
+        listed.sort_by_key(|meta| Reverse(meta.modified));
+        let ids: Vec<SnapshotId> = listed.iter().filter_map(id_of).collect();
+        let stored_head = head.as_ref().filter(|head| ids.contains(&head.id));
+        let missing_head = head.as_ref().filter(|_| stored_head.is_none());
+        // The records matter only after a collection or a loss. They are read after the listing, so that they
+        // show every deletion that it reflects.
+        let is_news = missing_head.is_some() || head.as_ref().map_or(0, |head| head.epoch) < epoch.settled;
+        let records = is_news.then(|| Records::read_collected(client, repository.keyring()).ok()).flatten();
+        let is_lost = head.as_ref().is_some_and(|head| {
+            let head = head.as_set_aside(&state_dir, &host).unwrap_or_else(|| head.clone());
+            match records.as_ref().map(|records| records.of_head(&host, &head, stored_head.is_some())) {
+                Some(standing) => {
+                    head.note(&state_dir, &host, standing == Standing::Lost);
+                    return standing == Standing::Lost;
+                }
+                // A later command judges it.
+                None if is_news => head.set_aside(&state_dir, &host),
+                None => {}
+            }
+            head.is_lost
+        });
+        let newest = newest_link(repository, &host, &listed, stored_head)?;
+        let follows_loss = is_lost && missing_head.is_some();
+        let previous = match missing_head {
+            Some(head) if follows_loss || newest.is_none() && records.is_none() => Some(head.hash),
+            _ => newest.map(|(_, hash)| hash),
+        };
+        let last = match stored_head.filter(|head| newest.is_some_and(|(id, _)| id == head.id)) {
+            Some(head) => head.sequence,
+            None => head.as_ref().map_or(0, |head| head.sequence).max(above_all(&listed)),
+        };
+        // A number that a collection has seen must not come again, or its loss would pass for a deletion.
+        let seen = records.and_then(|records| records.heads?.highest(&host));
+        let sequence = last.max(seen.filter(|seen| *seen < SEQUENCE_MAX).unwrap_or(0)) + 1;
+        let finished = head.as_ref().and_then(|head| head.finished);
+        let stored = listed.iter().filter_map(|meta| meta.modified).chain(finished).collect();
+        let earlier = earlier(ids, head);
+        Ok(Self { state_dir, host, _lock: lock, sequence, previous, follows_loss, earlier, stored })
+    }
+
+    /// Makes `snapshot` the next in the chain.
+    pub fn link(&self, snapshot: &mut Snapshot) {
+        (snapshot.sequence, snapshot.previous) = (self.sequence, self.previous);
+        snapshot.follows_loss = self.follows_loss;
+    }
+
+    /// Records the snapshot that was just committed as the new head.
+    pub fn extend(
+        self,
+        id: SnapshotId,
+        hash: ObjectHash,
+        epoch: u64,
+        now: Timestamp,
+    ) -> Result<(), ChainError> {
+        let (sequence, earlier) = (self.sequence, self.earlier);
+        let head = Head { id, sequence, hash, epoch, finished: Some(now), is_lost: false, earlier };
+        head.write(&self.state_dir, &self.host).map_err(ChainError::Local)
+    }
+}
+
+/// A number above those of all `listed` snapshots, for a machine that has not made the newest and may be
+/// unable to read it: the store's timestamps in milliseconds exceed any earlier number.
+fn above_all(listed: &[ObjectMeta]) -> u64 {
+    let millis = |time: Timestamp| {
+        u64::try_from(time.seconds).ok()?.checked_mul(1000)?.checked_add(u64::from(time.nanos / 1_000_000))
+    };
+    listed.iter().filter_map(|meta| millis(meta.modified?)).fold(listed.len() as u64, u64::max)
+}
+
+/// The last snapshots before the next: those in `stored` that are new to this machine, then those it knows.
+fn earlier(mut stored: Vec<SnapshotId>, head: Option<Head>) -> Vec<SnapshotId> {
+    let known: Vec<SnapshotId> =
+        head.into_iter().flat_map(|head| [vec![head.id], head.earlier]).flatten().collect();
+    let is_known: HashSet<&SnapshotId> = known.iter().collect();
+    // What lies below the oldest known one has been dropped from the list before.
+    stored.truncate(stored.iter().rposition(|id| is_known.contains(id)).unwrap_or(stored.len()));
+    stored.retain(|id| !is_known.contains(id));
+    stored.into_iter().chain(known).take(EARLIER_MAX).collect()
+}
+
+fn id_of(meta: &ObjectMeta) -> Option<SnapshotId> {
+    parse_key(meta.key.as_str()).map(|(_, id)| id)
+}
+
+/// The hash of the record that the next snapshot follows, with its id: the first of `by_age` that is still
+/// stored. The store's clock only selects it: a wrong choice causes a fork that `check` reports.
+fn newest_link(
+    repository: &Repository,
+    host: &str,
+    by_age: &[ObjectMeta],
+    known: Option<&Head>,
+) -> Result<Option<(SnapshotId, ObjectHash)>, ChainError> {
+    // A link to damaged bytes would break when the record is put back. A writer's key cannot tell.
+    let is_damaged = |id: &SnapshotId, object: &[u8]| {
+        matches!(decode(repository.keyring(), host, id, object), Err(SnapshotError::Damaged { .. }))
+    };
+    for meta in by_age {
+        let Some(id) = id_of(meta) else { continue };
+        // The hash of the host's own last snapshot is already known. Any other snapshot must be fetched and
+        // checked for corruption in transit, even though the host may be unable to decrypt it.
+        if let Some(head) = known.filter(|head| head.id == id) {
+            return Ok(Some((id, head.hash)));
+        }
+        // A record that was damaged or put back has a new time. Following it would leave the head unnamed.
+        if known.is_some_and(|head| head.earlier.contains(&id)) {
+            continue;
+        }
+        match most_common_copy(repository.client(), &meta.key) {
+            Ok(object) if is_damaged(&id, &object) => continue,
+            Ok(object) => return Ok(Some((id, ObjectHash(*blake3::hash(&object).as_bytes())))),
+            Err(StoreError::NotFound { .. }) => continue,
+            Err(error) => return Err(ChainError::Store(error)),
+        }
+    }
+    Ok(None)
+}
+
+/// The record `key` as most replicas have it. A link to a damaged copy would break when that is repaired.
+fn most_common_copy(client: &Client, key: &Key) -> Result<Bytes, StoreError> {
+    let mut copies = Vec::new();
+    client.each_copy(key, limits::SNAPSHOT_MAX_BYTES, |copy| {
+        copies.push(copy);
+        false
+    });
+    let rank = |copy: &&Bytes| (copies.iter().filter(|other| other == copy).count(), copy.len());
+    match copies.iter().max_by_key(rank).filter(|copy| copies.len() > 1 && !copy.is_empty()) {
+        Some(copy) => Ok(copy.clone()),
+        None => get_settled(client, key, limits::SNAPSHOT_MAX_BYTES),
+    }
+}

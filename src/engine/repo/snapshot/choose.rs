@@ -1,0 +1,457 @@
+//! Chooses the snapshot that a name refers to.
+//!
+//! Unreadable records are skipped and reported, so that they do not hide readable ones; so are snapshots
+//! that a wrong clock has dated in the future.
+
+pub mod name;
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::ids::SnapshotId;
+use crate::base::moment;
+use crate::base::time::Timestamp;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::snapshot::choose::name::{Base, Filter, SnapshotName};
+use crate::repo::snapshot::clock;
+use crate::repo::snapshot::twins;
+use crate::repo::snapshot::{Snapshot, SnapshotError};
+use crate::repo::validity::visible;
+use crate::store::client::Client;
+use crate::text::format;
+
+/// Maximum unreadable snapshots listed by name.
+const LISTED_MAX: usize = 3;
+/// A clock further ahead than this is wrong, not merely set to another time zone.
+const AHEAD_MAX_SECONDS: i64 = 24 * 60 * 60;
+
+/// A snapshot whose record cannot be read.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unreadable {
+    pub id: SnapshotId,
+    /// Its host, from the object's name.
+    pub host: String,
+    pub why: String,
+    /// True if the store does not hand the record out, so that it may be intact.
+    pub is_withheld: bool,
+    /// True if the key is too old for the record, so that it may be intact.
+    pub lacks_key: bool,
+}
+
+impl Unreadable {
+    fn error(&self) -> SnapshotError {
+        let (id, what) = (self.id.to_string(), self.why.clone());
+        if self.lacks_key {
+            SnapshotError::Unchecked { id, what }
+        } else {
+            SnapshotError::Damaged { id, what }
+        }
+    }
+}
+
+/// What could not be read when snapshots were listed, and how the command ends because of it.
+#[derive(Clone, Debug)]
+pub struct Skipped {
+    pub text: String,
+    pub kind: ErrorKind,
+}
+
+impl Skipped {
+    fn damage(text: String) -> Self {
+        Self { text, kind: ErrorKind::Damage }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct SnapshotList {
+    /// Readable snapshots, oldest first.
+    pub snapshots: Vec<Snapshot>,
+    pub unreadable: Vec<Unreadable>,
+    /// Hosts with snapshots that are invalid because their signing key had been removed.
+    pub revoked: Vec<String>,
+    /// Why the newest epoch record cannot be read, if so.
+    pub epoch_damage: Option<String>,
+}
+
+/// The chosen snapshot, with remarks on the choice.
+#[derive(Clone, Debug)]
+pub struct Chosen {
+    pub snapshot: Snapshot,
+    /// Says which snapshot was chosen, if others could have been meant.
+    pub note: Option<String>,
+    /// Names snapshots that were skipped because of their dates.
+    pub warning: Option<String>,
+    /// Names snapshots that were skipped because they cannot be read.
+    pub damage: Option<Skipped>,
+}
+
+impl SnapshotList {
+    pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, SnapshotError> {
+        let mut snapshot_list = Self::default();
+        keyring.meta_identities("listing snapshots")?;
+        let (visibility, damage) = visible::Visibility::read_past_damage(client, keyring)?;
+        let (listed, revoked) = visible::list_by(&visibility, client, keyring)?;
+        snapshot_list.epoch_damage = damage;
+        snapshot_list.revoked = revoked;
+        for entry in listed {
+            match entry.snapshot {
+                Ok(snapshot) => snapshot_list.snapshots.push(snapshot),
+                Err(error) => {
+                    snapshot_list.unreadable.push(Unreadable {
+                        id: entry.id,
+                        host: entry.host,
+                        why: error.reason(),
+                        is_withheld: error.is_withheld(),
+                        lacks_key: error.kind() == ErrorKind::Key,
+                    });
+                }
+            }
+        }
+        Ok(snapshot_list)
+    }
+
+    /// Names the unreadable snapshots of the selected hosts, if there are any.
+    pub fn damage(&self, fits_host: impl Fn(&str) -> bool) -> Option<Skipped> {
+        let mut damaged = self.unreadable.iter().filter(|one| fits_host(&one.host)).peekable();
+        let lacks_key = self.epoch_damage.is_none() && damaged.clone().all(|one| one.lacks_key);
+        if damaged.peek().is_none() {
+            return self.epoch_damage.clone().map(Skipped::damage);
+        }
+        let describe = |one: &Unreadable| format!("{} of {} ({})", one.id.short(), one.host, one.why);
+        let listed: Vec<String> = damaged.by_ref().take(LISTED_MAX).map(describe).collect();
+        let more = match damaged.count() {
+            0 => String::new(),
+            more => format!(" and {more} more"),
+        };
+        let listed = listed.join(", ");
+        if lacks_key {
+            let text = format!("skipped snapshots that cannot be checked: {listed}{more}");
+            return Some(Skipped { text, kind: ErrorKind::Key });
+        }
+        let text = format!("skipped unreadable snapshots: {listed}{more}");
+        Some(Skipped::damage(format!("{text}; `lifeboat check` says what is damaged")))
+    }
+
+    /// Finds the snapshot called `name` among those that `filter` matches.
+    pub fn choose(
+        &self,
+        name: &SnapshotName,
+        filter: &Filter,
+        now: Timestamp,
+    ) -> Result<Chosen, SnapshotError> {
+        let is_host = |host: &str| {
+            filter.fits_host(host) && name.host.as_ref().is_none_or(|wanted| name::is_host(wanted, host))
+        };
+        let fits = |snapshot: &&Snapshot| {
+            let is_job = name.job.is_none() || snapshot.job == name.job;
+            let is_machine = name.host.as_ref().is_none_or(|wanted| name::is_machine(wanted, snapshot));
+            is_machine && is_job && filter.fits(snapshot)
+        };
+        let mut candidates: Vec<&Snapshot> = self.snapshots.iter().filter(fits).collect();
+        let others = match (&name.base, &filter.machine, &name.host) {
+            (Base::Latest | Base::Time(_), Some(machine), None) => leave_own(&mut candidates, machine),
+            _ => None,
+        };
+        // This host's remaining snapshots all come from this machine, though perhaps before a reinstall.
+        let of = if others.is_some() { series_of_host } else { series };
+        let misdated = misdated(&candidates, now);
+        let asked = || format!("{name}{filter}");
+        let newest = |is_selected: &dyn Fn(&Snapshot) -> bool| {
+            candidates.iter().rposition(|snapshot| is_selected(snapshot))
+        };
+        let found = match &name.base {
+            Base::Id(digits) => return self.by_id(digits, &candidates, name, &asked()),
+            Base::Latest => {
+                let by_date = newest(&|snapshot| !misdated.contains(&snapshot.id)).or(newest(&|_| true));
+                by_date.inspect(|at| reorder_misdated(&mut candidates, *at))
+            }
+            Base::Time(text) => {
+                let time = moment::parse(text, now)
+                    .map_err(|why| SnapshotError::Time { spec: text.clone(), why })?;
+                newest(&|snapshot| snapshot.time <= time.last)
+            }
+        };
+        let Some(found) = found else { return Err(self.none(asked(), &candidates, is_host)) };
+        let snapshot = back(&candidates, found, name, of)?;
+        let series: BTreeSet<String> = candidates.iter().map(|snapshot| series(snapshot)).collect();
+        let note = (series.len() > 1
+            || snapshot.twin.is_some()
+            || others.is_some()
+            || matches!(name.base, Base::Time(_)))
+        .then(|| format!("{name} is {}{}", describe(snapshot), namesakes(snapshot, &candidates, others)));
+        let warning =
+            (name.base == Base::Latest).then(|| dates(&candidates, found, &misdated, now)).flatten();
+        Ok(Chosen { snapshot: snapshot.clone(), note, warning, damage: self.damage(is_host) })
+    }
+
+    fn by_id(
+        &self,
+        digits: &str,
+        candidates: &[&Snapshot],
+        name: &SnapshotName,
+        asked: &str,
+    ) -> Result<Chosen, SnapshotError> {
+        let is_selected = |id: &SnapshotId| id.to_string().starts_with(digits);
+        let matching: Vec<usize> =
+            (0..candidates.len()).filter(|at| is_selected(&candidates[*at].id)).collect();
+        let damaged = self.unreadable.iter().find(|one| is_selected(&one.id));
+        match (&matching[..], damaged) {
+            ([one], None) => {
+                let snapshot = back(candidates, *one, name, series)?.clone();
+                Ok(Chosen { snapshot, note: None, warning: None, damage: None })
+            }
+            ([], Some(one)) => Err(one.error()),
+            ([], None) => Err(SnapshotError::NotFound { spec: asked.to_owned() }),
+            (several, damaged) => Err(SnapshotError::Ambiguous {
+                spec: digits.to_owned(),
+                count: several.len() + usize::from(damaged.is_some()),
+            }),
+        }
+    }
+
+    /// Explains why nothing was found, and lists similar snapshots.
+    fn none(&self, asked: String, candidates: &[&Snapshot], is_host: impl Fn(&str) -> bool) -> SnapshotError {
+        if let Some(oldest) = candidates.first() {
+            return SnapshotError::TooOld { oldest: describe(oldest) };
+        }
+        if let Some(one) = self.unreadable.iter().find(|one| is_host(&one.host)) {
+            return one.error();
+        }
+        let series: BTreeSet<String> = self.snapshots.iter().map(series).collect();
+        if series.is_empty() {
+            return SnapshotError::NotFound { spec: asked };
+        }
+        let there = series.into_iter().take(10).collect::<Vec<_>>().join("; ");
+        SnapshotError::NoneFits { spec: asked, there: format!("there are snapshots of {there}") }
+    }
+
+    /// A short name for `snapshot`: `latest@HOST/JOB` if it is the newest, otherwise its short id.
+    pub fn name_of(&self, snapshot: &Snapshot) -> String {
+        let is_own = |other: &&Snapshot| host_of(other) == host_of(snapshot) && other.job == snapshot.job;
+        let newest = self.snapshots.iter().rfind(is_own).map(|newest| self.made_last(newest));
+        let name =
+            SnapshotName { host: Some(host_of(snapshot)), job: snapshot.job.clone(), ..SnapshotName::LATEST };
+        // Job names with special characters cannot be typed in this syntax.
+        let is_plain =
+            name.to_string().bytes().all(|byte| byte.is_ascii_alphanumeric() || b"@/._-".contains(&byte));
+        match newest {
+            Some(newest) if newest.id == snapshot.id && is_plain => name.to_string(),
+            _ => snapshot.id.short(),
+        }
+    }
+
+    /// The newest snapshot of each host and job, newest first. Future-dated snapshots are a last resort.
+    /// Imported ones are history, and stand only for a host that has no others.
+    pub fn newest_of_each(&self, now: Timestamp) -> Vec<&Snapshot> {
+        let own = self.snapshots.iter().filter(|one| one.believed_import().is_none());
+        let hosts: HashSet<&str> = own.map(|one| one.host.as_str()).collect();
+        let is_current = |one: &&Snapshot| one.believed_import().is_none() || !hosts.contains(&*one.host);
+        let all: Vec<&Snapshot> = self.snapshots.iter().filter(is_current).collect();
+        let misdated = misdated(&all, now);
+        let is_misdated = |snapshot: &&Snapshot| misdated.contains(&snapshot.id);
+        let (last, first): (Vec<&Snapshot>, Vec<&Snapshot>) = all.into_iter().rev().partition(is_misdated);
+        let mut seen = HashSet::new();
+        let by_date = first.into_iter().chain(last).filter(|snapshot| seen.insert(series(snapshot)));
+        by_date.map(|snapshot| self.made_last(snapshot)).collect()
+    }
+
+    /// The snapshot really made last: `newest`, unless a slow clock gave a later one an earlier date.
+    fn made_last<'a>(&'a self, newest: &'a Snapshot) -> &'a Snapshot {
+        let later = self.snapshots.iter().filter(|one| is_slow(one, newest));
+        later.max_by_key(|one| one.number()).unwrap_or(newest)
+    }
+
+    /// Warnings about misdated snapshots that `newest_of_each` skips or falls back on.
+    pub fn wrong_dates(&self, now: Timestamp) -> Vec<String> {
+        let misdated = misdated(&self.snapshots.iter().collect::<Vec<_>>(), now);
+        let mut all: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
+        self.snapshots.iter().for_each(|snapshot| all.entry(series(snapshot)).or_default().push(snapshot));
+        let warning = |own: &Vec<&Snapshot>| {
+            let found = own.iter().rposition(|snapshot| !misdated.contains(&snapshot.id));
+            dates(own, found.unwrap_or(own.len() - 1), &misdated, now)
+        };
+        all.values().filter_map(warning).collect()
+    }
+}
+
+/// Finds the snapshot called `name`. The other records are read too, unless the name is a plain id.
+pub fn choose(
+    client: &Client,
+    keyring: &Keyring,
+    name: &SnapshotName,
+    filter: &Filter,
+    now: Timestamp,
+) -> Result<Chosen, SnapshotError> {
+    match &name.base {
+        Base::Id(digits)
+            if name.back == 0
+                && name.host.is_none()
+                && name.job.is_none()
+                && Filter { machine: None, ..filter.clone() } == Filter::default() =>
+        {
+            let (snapshot, damage) = visible::find_past_damage(client, keyring, digits)?;
+            Ok(Chosen { snapshot, note: None, warning: None, damage: damage.map(Skipped::damage) })
+        }
+        _ => SnapshotList::read(client, keyring)?.choose(name, filter, now),
+    }
+}
+
+/// The series of a snapshot: its host and job, or its sources if it has no job.
+pub fn series(snapshot: &Snapshot) -> String {
+    series_on(&host_of(snapshot), snapshot)
+}
+
+/// Like [`series`], but does not distinguish machines that share a host name.
+fn series_of_host(snapshot: &Snapshot) -> String {
+    series_on(&snapshot.host, snapshot)
+}
+
+fn series_on(host: &str, snapshot: &Snapshot) -> String {
+    match &snapshot.job {
+        Some(job) => format!("{host}, job {job}"),
+        None if snapshot.sources.len() <= format::PATHS_LISTED_MAX => {
+            format!("{host} ({})", format::paths(&snapshot.sources))
+        }
+        // The hash tells lists apart that are shortened alike.
+        None => {
+            let hash = blake3::hash(snapshot.sources.join("\0").as_bytes()).to_hex();
+            format!("{host} ({}, list {})", format::paths(&snapshot.sources), &hash[..12])
+        }
+    }
+}
+
+/// A snapshot's host name, plus the machine's short name if several machines share the host name.
+pub fn host_of(snapshot: &Snapshot) -> String {
+    match &snapshot.twin {
+        Some(twin) => format!("{}[{twin}]", snapshot.host),
+        None => snapshot.host.clone(),
+    }
+}
+
+/// Removes the snapshots of other machines that share this machine's host name, and returns their newest
+/// snapshot. Does nothing if this machine has no snapshots. Keeps the snapshots of a machine that stopped
+/// before this one started, because that may be this machine before a reinstall.
+fn leave_own<'a>(candidates: &mut Vec<&'a Snapshot>, machine: &str) -> Option<&'a Snapshot> {
+    let is_own = |one: &Snapshot| one.machine.as_ref().is_some_and(|one| twins::is_same(&one.id, machine));
+    let own = *candidates.iter().rfind(|one| is_own(one))?;
+    let began = own.machine.as_ref().map_or(own.time, |machine| machine.since);
+    // This machine still exists, so a later machine is not its replacement, however long the gap.
+    let is_later = |one: &Snapshot| one.machine.is_some() && !is_own(one) && one.time > own.time;
+    let is_other = |one: &&Snapshot| one.host == own.host && (one.twin != own.twin || is_later(one));
+    let others: Vec<&Snapshot> = candidates.iter().copied().filter(is_other).collect();
+    let lasted = |one: &&Snapshot| others.iter().any(|other| other.twin == one.twin && other.time >= began);
+    candidates.retain(|one| !is_other(one) || !lasted(one));
+    others.last().copied()
+}
+
+/// Names the newest snapshot of another machine that has the same host name.
+fn namesakes(chosen: &Snapshot, candidates: &[&Snapshot], others: Option<&Snapshot>) -> String {
+    let is_other = |one: &&Snapshot| one.host == chosen.host && one.twin != chosen.twin;
+    let other =
+        others.filter(|one| is_other(one)).or_else(|| candidates.iter().copied().rfind(is_other)).or(others);
+    match other.filter(|_| chosen.twin.is_some() || others.is_some()) {
+        Some(other) => format!(
+            "; another machine is called {} too, and its newest is {} of {}",
+            other.host,
+            other.id.short(),
+            format::timestamp(other.time)
+        ),
+        None => String::new(),
+    }
+}
+
+/// Id, host, job and time of a snapshot, for messages.
+pub fn describe(snapshot: &Snapshot) -> String {
+    format!("{} of {}, {}", snapshot.id.short(), series(snapshot), format::timestamp(snapshot.time))
+}
+
+/// Steps back `name.back` snapshots from index `found`, within the same host and job.
+fn back<'a>(
+    candidates: &[&'a Snapshot],
+    found: usize,
+    name: &SnapshotName,
+    series: fn(&Snapshot) -> String,
+) -> Result<&'a Snapshot, SnapshotError> {
+    let own = series(candidates[found]);
+    let mut earlier = candidates[..=found].iter().rev().filter(|snapshot| series(snapshot) == own);
+    earlier.nth(name.back).copied().ok_or_else(|| {
+        let count = candidates[..=found].iter().filter(|snapshot| series(snapshot) == own).count();
+        let (count, newest) = (format::counted(count as u64, "snapshot", "snapshots"), candidates[found]);
+        let of = match &newest.job {
+            Some(job) => format!("job {job}"),
+            None => format::paths(&newest.sources),
+        };
+        let then = if name.base == Base::Latest { "" } else { " up to then" };
+        let there = format!("{} has only {count} of {of}{then}", newest.host);
+        SnapshotError::NoneFits { spec: name.to_string(), there }
+    })
+}
+
+/// The snapshots that a wrong clock has dated in the future.
+///
+/// A date after `now` is wrong if a later snapshot of the same host has an earlier date, or if it is more
+/// than a day ahead. If this machine's own clock is wrong, as in some rescue systems, only the first test
+/// applies.
+fn misdated(candidates: &[&Snapshot], now: Timestamp) -> HashSet<SnapshotId> {
+    let mut in_order: Vec<&Snapshot> = candidates.to_vec();
+    in_order.sort_by_key(|snapshot| std::cmp::Reverse(snapshot.sequence));
+    let is_clock_wrong = clock::is_impossible(now);
+    let mut earliest: HashMap<&str, Timestamp> = HashMap::new();
+    let mut found = HashSet::new();
+    for snapshot in in_order {
+        let later = earliest.entry(&snapshot.host).or_insert(snapshot.time);
+        let is_overtaken = *later < snapshot.time;
+        *later = snapshot.time.min(*later);
+        if snapshot.time > now && (is_overtaken || (is_far_ahead(snapshot, now) && !is_clock_wrong)) {
+            found.insert(snapshot.id);
+        }
+    }
+    found
+}
+
+/// True if the same machine and job made `one` after `other`, but a slow clock dated it earlier.
+fn is_slow(one: &Snapshot, other: &Snapshot) -> bool {
+    one.finished < other.time.min(other.finished)
+        && one.number().zip(other.number()).is_some_and(|(one, other)| one.0 == other.0 && one.1 > other.1)
+        && series(one) == series(other)
+}
+
+/// Moves snapshots that were made after `newest`, but dated earlier, to the end of `..=newest`.
+fn reorder_misdated(candidates: &mut [&Snapshot], newest: usize) {
+    let by_date = candidates[newest];
+    candidates[..=newest].sort_by_key(|one| one.number().filter(|_| is_slow(one, by_date)));
+}
+
+fn is_far_ahead(snapshot: &Snapshot, now: Timestamp) -> bool {
+    snapshot.time.seconds > now.seconds.saturating_add(AHEAD_MAX_SECONDS)
+}
+
+/// A warning if the chosen snapshot is future-dated, or if future-dated snapshots were skipped.
+fn dates(
+    candidates: &[&Snapshot],
+    found: usize,
+    misdated: &HashSet<SnapshotId>,
+    now: Timestamp,
+) -> Option<String> {
+    let is_misdated = |snapshot: &&&Snapshot| misdated.contains(&snapshot.id);
+    if is_far_ahead(candidates[found], now) {
+        let now = format::timestamp(now);
+        let snapshot = describe(candidates[found]);
+        return Some(format!("{snapshot}, is dated in the future: this machine's clock says {now}"));
+    }
+    let passed = candidates[found..].iter().filter(is_misdated).count() as u64;
+    let last = candidates[found..].iter().rfind(is_misdated)?;
+    let others = match passed {
+        1 => String::new(),
+        _ => format!(" and {} more", format::count(passed - 1)),
+    };
+    Some(format!(
+        "skipped {}{others}: dated in the future by a wrong clock; use its id to choose it",
+        describe(last)
+    ))
+}
+
+#[cfg(test)]
+pub mod fixture;
+#[cfg(test)]
+mod tests;

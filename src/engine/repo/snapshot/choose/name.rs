@@ -1,0 +1,171 @@
+//! Names of snapshots, in one syntax for commands, plan files and runbooks.
+//!
+//! A name is `latest`, an id prefix, or a time; `@HOST` or `@HOST/JOB` narrows it down, and `~1` selects the
+//! previous snapshot of the same host and job.
+
+use std::fmt;
+use std::path::PathBuf;
+use std::str::FromStr;
+
+use crate::base::moment;
+use crate::base::time::Timestamp;
+use crate::repo::layout::host_for_key;
+use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
+use crate::repo::snapshot::choose::host_of;
+use crate::text::escape;
+
+/// Minimum length of an id prefix.
+const ID_DIGITS_MIN: usize = 4;
+
+/// The first part of a name.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Base {
+    Latest,
+    /// The snapshot whose id starts with these hexadecimal digits.
+    Id(String),
+    /// The newest snapshot started at or before this time, which is kept as the user typed it.
+    Time(String),
+}
+
+/// A user-supplied snapshot name: `latest`, `latest@web1/nightly~2`, `1f3a9c7e`, `last tuesday`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SnapshotName {
+    pub base: Base,
+    /// Any host if `None`.
+    pub host: Option<String>,
+    /// Any job if `None`.
+    pub job: Option<String>,
+    /// How many snapshots of the same host and job to go back.
+    pub back: usize,
+}
+
+impl SnapshotName {
+    pub const LATEST: Self = Self { base: Base::Latest, host: None, job: None, back: 0 };
+}
+
+impl fmt::Display for SnapshotName {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match &self.base {
+            Base::Latest => "latest",
+            Base::Id(text) | Base::Time(text) => text,
+        })?;
+        if self.host.is_some() || self.job.is_some() {
+            write!(f, "@{}", self.host.as_deref().unwrap_or_default())?;
+        }
+        if let Some(job) = &self.job {
+            write!(f, "/{job}")?;
+        }
+        if self.back > 0 { write!(f, "~{}", self.back) } else { Ok(()) }
+    }
+}
+
+impl FromStr for SnapshotName {
+    type Err = String;
+
+    fn from_str(text: &str) -> Result<Self, String> {
+        let expected = || {
+            format!(
+                "a snapshot is `latest`, `latest@HOST`, `latest@HOST/JOB`, `latest~1`, at least \
+                 {ID_DIGITS_MIN} digits of its id, or a time: {}",
+                moment::FORMS
+            )
+        };
+        let (rest, back) = match text.rsplit_once('~') {
+            Some((rest, back)) => (rest, back.parse().map_err(|_| expected())?),
+            None => (text, 0),
+        };
+        let (base, place) = rest.split_once('@').unwrap_or((rest, ""));
+        let (host, job) = place.split_once('/').unwrap_or((place, ""));
+        let is_host = host.is_empty() || host_for_key(plain(host)) == plain(host);
+        // A job name cannot contain a colon, which would introduce a path.
+        if !is_host || job.contains(':') || (base.len() < rest.len() && place.is_empty()) {
+            return Err(expected());
+        }
+        let given = |text: &str| (!text.is_empty()).then(|| text.to_owned());
+        let (host, job) = (given(host), given(job));
+        let is_id = base.bytes().all(|byte| byte.is_ascii_hexdigit());
+        let base = match base {
+            "latest" => Base::Latest,
+            _ if is_id && (ID_DIGITS_MIN..=32).contains(&base.len()) => Base::Id(base.to_ascii_lowercase()),
+            // Only the syntax is checked here, so any value will do for the current time.
+            _ => match moment::parse(base, Timestamp { seconds: 1 << 31, nanos: 0 }) {
+                Ok(_) => Base::Time(base.to_owned()),
+                Err(_) => return Err(expected()),
+            },
+        };
+        Ok(Self { base, host, job, back })
+    }
+}
+
+/// Selects snapshots: every field that is set must match.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Filter {
+    /// One of these hosts. `web[d0a5]` selects one of several machines that share a host name.
+    pub hosts: Vec<String>,
+    /// One of these jobs.
+    pub jobs: Vec<String>,
+    /// All of these tags.
+    pub tags: Vec<String>,
+    /// A source that is or contains one of these absolute paths.
+    pub paths: Vec<PathBuf>,
+    /// A complete database dump with this name; an empty name matches any dump.
+    pub dump: Option<String>,
+    /// This machine's id. Its snapshots are preferred if several active machines share its host name.
+    pub machine: Option<String>,
+}
+
+impl Filter {
+    pub fn fits(&self, snapshot: &Snapshot) -> bool {
+        let has_job = || snapshot.job.as_ref().is_some_and(|job| self.jobs.contains(job));
+        let has_path = |path: &PathBuf| snapshot.source_paths().iter().any(|source| path.starts_with(source));
+        (self.hosts.is_empty() || self.hosts.iter().any(|wanted| is_machine(wanted, snapshot)))
+            && (self.jobs.is_empty() || has_job())
+            && self.tags.iter().all(|tag| snapshot.tags.contains(tag))
+            && (self.paths.is_empty() || self.paths.iter().any(has_path))
+            && self.dump.as_ref().is_none_or(|name| holds_dump(snapshot, name))
+    }
+
+    pub fn fits_host(&self, host: &str) -> bool {
+        self.hosts.is_empty() || self.hosts.iter().any(|wanted| is_host(wanted, host))
+    }
+}
+
+/// True if `wanted`, a host or a machine as in `web[d0a5]`, has the host name `host`.
+pub fn is_host(wanted: &str, host: &str) -> bool {
+    host_for_key(plain(wanted)) == host_for_key(host)
+}
+
+/// True if `wanted` matches the host of `snapshot`, including any machine suffix in `wanted`.
+pub fn is_machine(wanted: &str, snapshot: &Snapshot) -> bool {
+    is_host(wanted, &snapshot.host) && (plain(wanted) == wanted || host_of(snapshot) == wanted)
+}
+
+/// Strips the machine suffix: `web[d0a5]` becomes `web`.
+fn plain(wanted: &str) -> &str {
+    wanted.strip_suffix(']').and_then(|rest| rest.rsplit_once('[')).map_or(wanted, |(host, _)| host)
+}
+
+/// True if `snapshot` holds a complete database dump called `name`; an empty name matches any dump.
+fn holds_dump(snapshot: &Snapshot, name: &str) -> bool {
+    let is_selected = |one: &Attachment| name.is_empty() || one.name == name;
+    snapshot
+        .attachments
+        .iter()
+        .any(|one| one.kind == KIND_DATABASE && one.fault.is_none() && is_selected(one))
+}
+
+impl fmt::Display for Filter {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let paths: Vec<String> = self.paths.iter().map(escape::path).collect();
+        let options = [("host", &self.hosts), ("job", &self.jobs), ("tag", &self.tags), ("path", &paths)];
+        options.iter().try_for_each(|(name, values)| {
+            values.iter().try_for_each(|value| write!(f, " --{name} {value}"))
+        })?;
+        match self.dump.as_deref() {
+            None => Ok(()),
+            Some("") => f.write_str(" with a database dump"),
+            Some(name) => write!(f, " with a dump of the database {name}"),
+        }
+    }
+}

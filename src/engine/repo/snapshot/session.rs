@@ -1,0 +1,326 @@
+//! Sessions: the writer's part of the lock-free protocol.
+//!
+//! A session reads the newest epoch record, and then relies on the index, except for condemned or doomed
+//! packs. It stores packs, then segments, then its snapshot, which contains the record's number. Finally it
+//! rereads the newest record: a backup that garbage collection has invalidated restarts instead of reporting
+//! success. A separate session record makes collectors wait, but safety does not depend on it.
+
+use std::fs;
+use std::path::PathBuf;
+use std::sync::{Mutex, PoisonError};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::ids::{ObjectHash, SegmentName, SnapshotId};
+use crate::base::limits;
+use crate::base::time::Timestamp;
+use crate::crypto::derive::random_bytes;
+use crate::index::segment::{self, SegmentError, SegmentHeader, SegmentRows};
+use crate::repo::keys::keyring::{KeyError, Keyring};
+use crate::repo::layout;
+use crate::repo::objects::delete;
+use crate::repo::objects::record::{self, RecordError};
+use crate::repo::snapshot::{self, Snapshot, SnapshotError};
+use crate::repo::validity::epoch_store::{self, EpochError, Standing};
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::sys::process::beside;
+
+pub const SESSIONS_PREFIX: &str = "sessions/";
+pub const SESSION_CONTEXT: &str = "session";
+
+/// How often a snapshot is begun anew while collections keep overtaking it.
+const RESTARTS_MAX: usize = 5;
+
+/// Runs `attempt` until no collection has overtaken it, which `is_overtaken` tells from its error. Each
+/// attempt begins its own session, and is told whether it is a restart.
+pub fn until_valid<T, E>(
+    mut attempt: impl FnMut(bool) -> Result<T, E>,
+    is_overtaken: impl Fn(&E) -> bool,
+) -> Result<T, E> {
+    let mut result = attempt(false);
+    for _ in 0..RESTARTS_MAX {
+        if !result.as_ref().is_err_and(&is_overtaken) {
+            break;
+        }
+        result = attempt(true);
+    }
+    result
+}
+
+/// The session record of a running backup: the object `sessions/<host>/<id>`.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SessionRecord {
+    pub schema: String,
+    pub id: SnapshotId,
+    pub host: String,
+    /// When the session began; collectors use this to decide how long to wait.
+    pub started: Timestamp,
+}
+
+pub fn session_key(host: &str, id: &SnapshotId) -> String {
+    format!("{SESSIONS_PREFIX}{}/{id}", layout::host_for_key(host))
+}
+
+/// Parses a session record's key into host and id.
+pub fn parse_session_key(key: &str) -> Option<(&str, SnapshotId)> {
+    let (host, id) = key.strip_prefix(SESSIONS_PREFIX)?.split_once('/')?;
+    Some((host, SnapshotId::parse(id)?))
+}
+
+/// Deletes the record of a session that was interrupted. Any other `key` is left alone.
+pub fn withdraw(client: &Client, key: &str) -> Result<(), StoreError> {
+    if parse_session_key(key).is_some() { delete::one(client, &Key::new(key)?) } else { Ok(()) }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum SessionError {
+    #[error(transparent)]
+    Key(#[from] KeyError),
+    #[error("the session cannot continue")]
+    Store(#[source] StoreError),
+    /// A record cannot be encoded or is invalid.
+    #[error("{key} is not valid")]
+    Record { key: String, source: RecordError },
+    /// The epoch records cannot be read; without them, nothing may be deduplicated or acknowledged.
+    #[error(transparent)]
+    Epoch(#[from] EpochError),
+    #[error("a segment of the index cannot be written")]
+    Segment(#[source] SegmentError),
+    #[error(transparent)]
+    Snapshot(#[from] SnapshotError),
+    #[error("another object has the name of this snapshot; run the backup again")]
+    Taken,
+    #[error(
+        "the key of this backup was removed from the repository, so its signatures are no longer valid; \
+         have a restorer add a new key with `lifeboat key add`"
+    )]
+    Revoked,
+    #[error(
+        "a garbage collection overtook this backup, so it is not valid; older snapshots are safe; run it \
+        again, and it will use the data already stored"
+    )]
+    Overtaken,
+}
+
+impl SessionError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            SessionError::Key(error) => error.kind(),
+            SessionError::Store(error) => error.kind(),
+            SessionError::Snapshot(error) => error.kind(),
+            SessionError::Epoch(error) => error.kind(),
+            SessionError::Record { .. } => ErrorKind::Damage,
+            SessionError::Revoked => ErrorKind::Key,
+            _ => ErrorKind::Failed,
+        }
+    }
+}
+
+#[derive(Debug)]
+pub struct Session {
+    client: Client,
+    id: SnapshotId,
+    host: String,
+    key: Key,
+    standing: Standing,
+    epoch: u64,
+    chain: Mutex<SegmentChain>,
+    /// See [`Session::note_in`].
+    note: Option<PathBuf>,
+}
+
+/// A session whose record is stored, but which has not read the epoch record yet.
+#[derive(Debug)]
+pub struct Announced {
+    id: SnapshotId,
+    host: String,
+    key: Key,
+}
+
+impl Announced {
+    /// Stores the record of a session of `host`; fails before writing if the slot is not for that host.
+    pub fn announce(
+        client: &Client,
+        keyring: &Keyring,
+        host: &str,
+        now: Timestamp,
+    ) -> Result<Self, SessionError> {
+        keyring.need_host(host)?;
+        keyring.need_newest()?;
+        let id = snapshot::id_of(host, random_bytes());
+        let text = session_key(host, &id);
+        let record =
+            SessionRecord { schema: "lifeboat.session/1".into(), id, host: host.to_owned(), started: now };
+        let body = record::encode(keyring, SESSION_CONTEXT, &record)
+            .map_err(|source| SessionError::Record { key: text.clone(), source })?;
+        let key = Key::new(text).map_err(SessionError::Store)?;
+        if let Err(error) = client.create(&key, Bytes::from(body)) {
+            // Best-effort clean-up: the failed write may still have reached some replicas.
+            let _ = delete::one(client, &key);
+            return Err(SessionError::Store(error));
+        }
+        Ok(Self { id, host: host.to_owned(), key })
+    }
+
+    /// Reads the newest epoch record.
+    pub fn settle(self, client: &Client, keyring: &Keyring) -> Result<Session, SessionError> {
+        let Self { id, host, key } = self;
+        match epoch_store::standing_for_backup(client, keyring) {
+            Ok((standing, _))
+                if standing.epoch.removed().any(|key| *key == keyring.signing_key().public()) =>
+            {
+                let _ = delete::one(client, &key);
+                Err(SessionError::Revoked)
+            }
+            Ok((standing, epoch)) => {
+                let chain = Mutex::default();
+                Ok(Session { client: client.clone(), id, host, key, standing, epoch, chain, note: None })
+            }
+            Err(error) => {
+                let _ = delete::one(client, &key);
+                Err(error.into())
+            }
+        }
+    }
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct SegmentChain {
+    pub last: Option<ObjectHash>,
+    /// The names of the segments, in order.
+    pub names: Vec<SegmentName>,
+}
+
+impl Session {
+    /// Announces a session, then reads the newest epoch record.
+    pub fn begin(
+        client: &Client,
+        keyring: &Keyring,
+        host: &str,
+        now: Timestamp,
+    ) -> Result<Self, SessionError> {
+        Announced::announce(client, keyring, host, now)?.settle(client, keyring)
+    }
+
+    /// The session's id, which becomes the snapshot's.
+    pub fn id(&self) -> SnapshotId {
+        self.id
+    }
+
+    pub fn host(&self) -> &str {
+        &self.host
+    }
+
+    pub fn key(&self) -> &Key {
+        &self.key
+    }
+
+    /// Keeps the key of the session's record in the file `note` for as long as the record exists. A record
+    /// that the file names already was left by an interrupted run; it is deleted, so that `prune` does not wait
+    /// for it. Errors are ignored: at worst `prune` has to wait.
+    pub fn note_in(&mut self, note: PathBuf) {
+        if let Ok(left) = fs::read_to_string(&note) {
+            let _ = withdraw(&self.client, &left);
+        }
+        let _ = fs::write(&note, self.key.as_str());
+        self.note = Some(note);
+    }
+
+    fn end(&self) {
+        if delete::one(&self.client, &self.key).is_ok() {
+            let _ = self.note.as_ref().map(fs::remove_file);
+        }
+    }
+
+    /// The epoch number for the session's snapshot.
+    pub fn epoch(&self) -> u64 {
+        self.epoch
+    }
+
+    /// The epoch record that the session uses, and the packs that it must not rely on.
+    pub fn standing(&self) -> &Standing {
+        &self.standing
+    }
+
+    /// Sorts `rows`, whose packs are durable, and publishes them as the session's next segment.
+    pub fn publish(&self, keyring: &Keyring, rows: &mut SegmentRows) -> Result<SegmentName, SessionError> {
+        rows.sort();
+        // Hold the lock during the upload, because the segments of a session form a chain.
+        let mut chain = self.chain.lock().unwrap_or_else(PoisonError::into_inner);
+        let header = SegmentHeader {
+            session: self.id,
+            host: self.host.clone(),
+            number: chain.names.len() as u32,
+            previous: chain.last,
+            certificate: keyring.certificate().clone(),
+            publisher: None,
+            replaces: Vec::new(),
+        };
+        let sign = |hash: &[u8; 32]| keyring.sign(segment::SIGN_CONTEXT, hash);
+        let object = segment::encode_segment(&header, rows, keyring.index_recipient(), sign)
+            .map_err(SessionError::Segment)?;
+        let name = SegmentName(random_bytes());
+        let key = Key::new(segment::segment_key(&name)).map_err(SessionError::Store)?;
+        let hash = ObjectHash(*blake3::hash(&object).as_bytes());
+        self.client.create(&key, object).map_err(SessionError::Store)?;
+        chain.last = Some(hash);
+        chain.names.push(name);
+        Ok(name)
+    }
+
+    pub fn segments(&self) -> SegmentChain {
+        self.chain.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Commits: creates the snapshot's object, then makes sure that it is valid. Returns its hash.
+    pub fn commit(self, keyring: &Keyring, snapshot: &Snapshot) -> Result<ObjectHash, SessionError> {
+        let hash = match self.store(keyring, snapshot) {
+            Ok(hash) => hash,
+            Err(error) => {
+                self.abandon();
+                return Err(error);
+            }
+        };
+        // Read the epoch after storing the snapshot: any later collection will see it before deleting
+        // anything.
+        let ((), newest) =
+            beside(|| self.end(), || epoch_store::newest_since(&self.client, keyring, &self.standing.epoch));
+        let newest = newest?;
+        let (known, found) = (self.epoch, newest.number);
+        if found < known {
+            return Err(EpochError::RolledBack { known, found }.into());
+        }
+        if newest.has_overtaken(snapshot.epoch) {
+            return Err(SessionError::Overtaken);
+        }
+        if newest.removed().any(|key| *key == keyring.signing_key().public()) {
+            return Err(SessionError::Revoked);
+        }
+        Ok(hash)
+    }
+
+    fn store(&self, keyring: &Keyring, snapshot: &Snapshot) -> Result<ObjectHash, SessionError> {
+        let object = Bytes::from(snapshot::encode(keyring, snapshot)?);
+        let hash = ObjectHash(*blake3::hash(&object).as_bytes());
+        let key = snapshot::object_key(&self.host, &self.id).map_err(SessionError::Store)?;
+        match self.client.create(&key, object.clone()) {
+            Ok(()) => Ok(hash),
+            Err(StoreError::AlreadyExists { .. }) => {
+                // The existing object may be our own write, if the store's response was lost.
+                let found = self.client.get_bounded(&key, limits::SNAPSHOT_MAX_BYTES);
+                let is_own = found.map_err(SessionError::Store)? == object;
+                if is_own { Ok(hash) } else { Err(SessionError::Taken) }
+            }
+            Err(error) => Err(SessionError::Store(error)),
+        }
+    }
+
+    /// Ends without a snapshot; the next backup uses the published segments.
+    pub fn abandon(self) {
+        self.end();
+    }
+}

@@ -1,0 +1,127 @@
+//! What collections have seen of each host's snapshots, and which records the last few have deleted.
+//!
+//! Once a collection has ended, a snapshot that it deleted and one that was lost before it look alike: both
+//! are missing and void. `repo::census` tells them apart by this list. A collector that writes only the
+//! hosts' entries copies the others unchanged, so the list also says how far its deletions are complete.
+
+use std::collections::HashMap;
+
+use crate::base::ids::{ObjectHash, SnapshotId};
+use crate::repo::validity::epoch::{Epoch, ListName};
+use crate::repo::validity::epoch_store::{self, EpochError};
+use crate::store::client::Client;
+
+// No host has any of these names.
+/// The entry that holds the epoch from which the hosts' entries are complete.
+const BEGUN: &str = "";
+/// The entry that holds the lowest `epoch` of snapshots whose deletion the list is sure to show.
+const DELETIONS_FROM: &str = "deletions from";
+/// The entry that holds `settled` of the last collection that listed its deletions.
+const DELETIONS_UNTIL: &str = "deletions until";
+
+/// Marks the entry of a deleted record. The other bits are `settled` of the collection that deleted it.
+const DELETED: u64 = 1 << 63;
+/// A deletion stays listed for this many epoch records: eight collections.
+const DELETIONS_KEPT: u64 = 32;
+
+#[derive(Clone, Debug)]
+pub struct Heads {
+    /// Numbers by the hash of a name: a host's as in keys, an unreadable snapshot's id, or one of the above.
+    entries: HashMap<[u8; 8], u64>,
+    /// `settled` of the epoch record that names the list.
+    settled: u64,
+}
+
+fn hash(name: &str) -> [u8; 8] {
+    blake3::hash(name.as_bytes()).as_bytes().as_chunks::<8>().0[0]
+}
+
+fn deleted_name(record: &ObjectHash) -> String {
+    format!("deleted {record}")
+}
+
+impl Heads {
+    /// A list that knows nothing of the snapshots that collections up to `epoch` have deleted.
+    pub(in crate::repo) fn begin(epoch: &Epoch) -> Self {
+        Self { entries: [(hash(BEGUN), epoch.settled)].into(), settled: epoch.settled }
+    }
+
+    /// The list of `epoch`; `None` if it has none, or the list is lost.
+    pub(in crate::repo) fn read(client: &Client, epoch: &Epoch) -> Result<Option<Self>, EpochError> {
+        let entries = match epoch.heads.map(|name| epoch_store::read_list(client, &name)) {
+            Some(Err(error)) if error.is_loss() => return Ok(None),
+            Some(entries) => entries?,
+            None => return Ok(None),
+        };
+        let halves = entries.iter().map(|entry| entry.as_chunks::<8>().0);
+        let entries = halves.map(|half| (half[0], u64::from_be_bytes(half[1]))).collect();
+        Ok(Some(Self { entries, settled: epoch.settled }))
+    }
+
+    fn entry(&self, name: &str) -> Option<u64> {
+        self.entries.get(&hash(name)).copied()
+    }
+
+    /// The highest sequence number that a collection has seen of `host`.
+    pub(in crate::repo) fn highest(&self, host: &str) -> Option<u64> {
+        self.entry(host)
+    }
+
+    /// Whether the hosts' entries go back to the first collection.
+    pub(in crate::repo) fn is_from_the_start(&self) -> bool {
+        self.entry(BEGUN) == Some(0)
+    }
+
+    /// Whether a collection has seen the snapshot `id`, and could not read it.
+    pub(in crate::repo) fn saw_unreadable(&self, id: &SnapshotId) -> bool {
+        self.entry(&id.to_string()).is_some()
+    }
+
+    /// False if no collection can have seen the snapshot `id`, whose backup began in `epoch`.
+    pub(in crate::repo) fn covers(&self, host: &str, id: &SnapshotId, sequence: u64, epoch: u64) -> bool {
+        self.highest(host) >= Some(sequence) || self.entry(BEGUN) > Some(epoch) || self.saw_unreadable(id)
+    }
+
+    /// Whether one of the last collections has given up the record with this hash.
+    pub(in crate::repo) fn has_deleted(&self, record: &ObjectHash) -> bool {
+        self.entry(&deleted_name(record)).is_some()
+    }
+
+    /// The lowest `epoch` of snapshots for which [`Self::has_deleted`] misses no deletion; `None` if the last
+    /// collection has not listed its own.
+    pub(in crate::repo) fn deletions_from(&self) -> Option<u64> {
+        self.entry(DELETIONS_FROM).filter(|_| self.entry(DELETIONS_UNTIL) == Some(self.settled))
+    }
+
+    /// Turns this into the list of the next collection, which sets `settled`, and drops old deletions.
+    pub(in crate::repo) fn advance(&mut self, settled: u64) {
+        let oldest = settled.saturating_sub(DELETIONS_KEPT);
+        let from = self.deletions_from().unwrap_or(self.settled).max(oldest);
+        self.entries.retain(|_, value| value.checked_sub(DELETED).is_none_or(|since| since > oldest));
+        self.entries.extend([(hash(DELETIONS_FROM), from), (hash(DELETIONS_UNTIL), settled)]);
+        self.settled = settled;
+    }
+
+    pub(in crate::repo) fn see(&mut self, host: &str, sequence: u64) {
+        let highest = self.entries.entry(hash(host)).or_default();
+        *highest = sequence.max(*highest);
+    }
+
+    /// Records a snapshot whose sequence number cannot be read.
+    pub(in crate::repo) fn see_unreadable(&mut self, id: &SnapshotId) {
+        self.see(&id.to_string(), 0);
+    }
+
+    /// Records that this collection gives up the record with this hash.
+    pub(in crate::repo) fn see_deleted(&mut self, record: &ObjectHash) {
+        self.see(&deleted_name(record), DELETED | self.settled);
+    }
+
+    /// Stores the list for the record `number`.
+    pub fn write(&self, client: &Client, number: u64) -> Result<ListName, EpochError> {
+        let entry = |(name, value): (&[u8; 8], &u64)| {
+            (u128::from(u64::from_be_bytes(*name)) << 64 | u128::from(*value)).to_be_bytes()
+        };
+        epoch_store::write_list(client, number, self.entries.iter().map(entry).collect())
+    }
+}

@@ -1,0 +1,7 @@
+//! The signed records that say which snapshots count: those of garbage collection, and decisions.
+
+pub mod epoch;
+pub mod epoch_store;
+pub mod forget;
+pub mod heads;
+pub mod visible;

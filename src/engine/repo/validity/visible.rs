@@ -1,0 +1,206 @@
+//! Decides which snapshots are visible to readers.
+//!
+//! A snapshot is *void* if its signing key had been removed, or if a garbage collection overtook its backup,
+//! which was then never acknowledged and may lack chunks. It is *forgotten* if a maintainer decided so. All
+//! others are visible. A snapshot voided by a collection never becomes valid again, even if a copy of it
+//! reappears.
+
+use std::collections::{BTreeSet, HashSet};
+
+use crate::base::ids::SnapshotId;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::snapshot::twins;
+use crate::repo::snapshot::{self, Listed, Snapshot, SnapshotError};
+use crate::repo::validity::epoch::Epoch;
+use crate::repo::validity::epoch_store::{self, EpochError};
+use crate::repo::validity::forget::{DecisionError, Decisions};
+use crate::store::client::Client;
+use crate::text::format;
+
+/// The records that decide whether a snapshot is visible.
+#[derive(Clone, Debug, Default)]
+pub struct Visibility {
+    pub epoch: Epoch,
+    /// Snapshots accepted before the last collection.
+    pub ledger: HashSet<SnapshotId>,
+    /// User decisions: forget, protect and undo.
+    pub decisions: Decisions,
+}
+
+impl Visibility {
+    /// Reads the epoch record, ledger and decisions. Call before listing the snapshots.
+    pub fn read(client: &Client, keyring: &Keyring) -> Result<Self, DecisionError> {
+        let (decisions, collected) =
+            client.beside(|| Decisions::read(client, keyring), || Self::read_collected(client, keyring));
+        Ok(Self { decisions: decisions?, ..collected? })
+    }
+
+    /// Reads only the records about void snapshots, which every role can read.
+    pub fn read_collected(client: &Client, keyring: &Keyring) -> Result<Self, EpochError> {
+        epoch_store::with_lists(client, keyring, |epoch| {
+            let ledger = epoch_store::read_ledger(client, epoch)?;
+            Ok(Self { epoch: epoch.clone(), ledger, decisions: Decisions::default() })
+        })
+    }
+
+    /// Like [`Self::read`], but goes by the newest intact record if the newest is lost, and says so. Void
+    /// snapshots may then count, so this is only for reading them.
+    pub fn read_past_damage(
+        client: &Client,
+        keyring: &Keyring,
+    ) -> Result<(Self, Option<String>), DecisionError> {
+        let damage = match Self::read(client, keyring) {
+            Err(DecisionError::Epoch(error)) if error.is_loss() => {
+                format!("invalid snapshots may be shown: {error}")
+            }
+            read => return Ok((read?, None)),
+        };
+        let mut epoch = epoch_store::newest_intact(client, keyring)?;
+        let ledger = match epoch_store::read_ledger(client, &epoch) {
+            Err(error) if error.is_loss() => {
+                // Nothing shows which snapshots were accepted, so none is hidden.
+                (epoch.settled, epoch.ledger, epoch.revoked) = (0, None, BTreeSet::new());
+                HashSet::new()
+            }
+            ledger => ledger?,
+        };
+        Ok((Self { epoch, ledger, decisions: Decisions::read(client, keyring)? }, Some(damage)))
+    }
+
+    pub fn shows(&self, snapshot: &Snapshot) -> bool {
+        self.counts(snapshot) && !self.decisions.is_forgotten(&snapshot.id)
+    }
+
+    /// Whether `snapshot` is not void.
+    pub fn counts(&self, snapshot: &Snapshot) -> bool {
+        !self.is_void(&snapshot.id, snapshot.epoch) && !self.is_revoked(snapshot)
+    }
+
+    /// True if `snapshot` is certain to stay valid when the current collection ends, which is not so if the
+    /// collection has overtaken its backup. The snapshot must have been stored before these records were
+    /// read.
+    pub fn is_decided(&self, snapshot: &Snapshot) -> bool {
+        !self.epoch.has_overtaken(snapshot.epoch) || self.ledger.contains(&snapshot.id)
+    }
+
+    /// Whether `snapshot` was signed by a key that had been removed.
+    pub fn is_revoked(&self, snapshot: &Snapshot) -> bool {
+        let is_theirs =
+            snapshot.signer.as_ref().is_some_and(|signer| self.epoch.revoked.contains(&signer.public_key));
+        is_theirs && !self.ledger.contains(&snapshot.id)
+    }
+
+    /// Whether `snapshot` is void only because its key was revoked, so the user can still vouch for it.
+    pub fn can_admit(&self, snapshot: &Snapshot) -> bool {
+        self.is_revoked(snapshot) && snapshot.epoch >= self.epoch.settled
+    }
+
+    /// Whether a garbage collection has invalidated the backup `id`, which began at the epoch `number`.
+    pub fn is_void(&self, id: &SnapshotId, number: u64) -> bool {
+        number < self.epoch.settled && !self.ledger.contains(id)
+    }
+}
+
+/// The visible snapshots, oldest first; damaged ones at the end.
+pub fn list(client: &Client, keyring: &Keyring) -> Result<Vec<Listed>, SnapshotError> {
+    keyring.meta_identities("listing snapshots")?;
+    Ok(list_by(&Visibility::read(client, keyring)?, client, keyring)?.0)
+}
+
+/// Like [`list`], but also returns the host of each snapshot that is void because its key was removed.
+pub fn list_by(
+    visibility: &Visibility,
+    client: &Client,
+    keyring: &Keyring,
+) -> Result<(Vec<Listed>, Vec<String>), SnapshotError> {
+    let (mut listed, mut revoked) = (snapshot::list_all(client, keyring)?, Vec::new());
+    listed.retain(|entry| match &entry.snapshot {
+        Ok(snapshot) => {
+            revoked.extend(visibility.is_revoked(snapshot).then(|| snapshot.host.clone()));
+            visibility.shows(snapshot)
+        }
+        Err(_) => !visibility.decisions.is_forgotten(&entry.id),
+    });
+    twins::distinguish(listed.iter_mut().filter_map(|entry| entry.snapshot.as_mut().ok()));
+    Ok((listed, revoked))
+}
+
+/// Finds the only snapshot whose id starts with the hexadecimal digits `spec`, and reads only its record.
+pub fn find(client: &Client, keyring: &Keyring, spec: &str) -> Result<Snapshot, SnapshotError> {
+    Ok(find_past_damage(client, keyring, spec)?.0)
+}
+
+/// Like [`find`], and says if a lost epoch record leaves it open whether the snapshot is void.
+pub fn find_past_damage(
+    client: &Client,
+    keyring: &Keyring,
+    spec: &str,
+) -> Result<(Snapshot, Option<String>), SnapshotError> {
+    keyring.meta_identities("opening a snapshot")?;
+    let not_found = || SnapshotError::NotFound { spec: spec.to_owned() };
+    if spec.len() < 4 || !spec.bytes().all(|b| b.is_ascii_hexdigit()) {
+        return Err(not_found());
+    }
+    let wanted = spec.to_ascii_lowercase();
+    let objects = snapshot::objects(client.list("snapshots/").map_err(SnapshotError::Store)?);
+    let mut matches: Vec<Snapshot> = Vec::new();
+    let (mut damaged, mut epoch_damage) = (None, None);
+    for (key, host, id) in &objects {
+        if !id.to_string().starts_with(&wanted) {
+            continue;
+        }
+        match snapshot::read_object(client, keyring, key, host, id).1 {
+            Ok(snapshot) => matches.push(snapshot),
+            Err(error) => damaged = Some((*id, error)),
+        }
+    }
+    if !matches.is_empty() || damaged.is_some() {
+        let visibility;
+        (visibility, epoch_damage) = Visibility::read_past_damage(client, keyring)?;
+        matches.retain(|snapshot| visibility.shows(snapshot));
+        damaged = damaged.filter(|(id, _)| !visibility.decisions.is_forgotten(id));
+    }
+    match (matches.len(), damaged) {
+        (0, Some((_, error))) => Err(error),
+        (0, None) => Err(not_found()),
+        (1, None) => Ok((matches.remove(0), epoch_damage)),
+        (count, damaged) => Err(SnapshotError::Ambiguous {
+            spec: spec.to_owned(),
+            count: count + usize::from(damaged.is_some()),
+        }),
+    }
+}
+
+/// A message that the snapshots of these hosts are void; `hosts` has one entry per snapshot.
+pub fn describe_revoked(hosts: &[&str]) -> Option<String> {
+    let names: BTreeSet<&str> = hosts.iter().copied().collect();
+    let names = names.into_iter().collect::<Vec<_>>().join(", ");
+    let count = format::counted(hosts.len() as u64, "snapshot", "snapshots");
+    let why = "signed with a key that had been removed; see `lifeboat undelete`";
+    let text = || format!("{count} of {names} not listed: {why}");
+    (!hosts.is_empty()).then(text)
+}
+
+/// The result of bringing a forgotten snapshot back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Return {
+    /// The snapshot is visible again and complete.
+    Back,
+    /// A garbage collection has already discarded the snapshot.
+    TooLate,
+    /// A garbage collection is in progress, and the result is only known when it ends.
+    Undecided,
+}
+
+impl Visibility {
+    /// Whether `snapshot` was brought back in time. Call after storing the undo decision.
+    pub fn judge_return(&self, snapshot: &Snapshot) -> Return {
+        if !self.counts(snapshot) {
+            Return::TooLate
+        } else if self.epoch.condemned.is_some() && snapshot.epoch < self.epoch.since {
+            Return::Undecided
+        } else {
+            Return::Back
+        }
+    }
+}
