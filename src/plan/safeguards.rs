@@ -7,7 +7,7 @@ use crate::plan::artefact::Files;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::restore::guard::Protected;
-use crate::restore::trust::{Consent, Trust};
+use crate::restore::guard::trust::{Consent, Trust};
 use crate::system::action::Stage;
 
 #[derive(Clone, Debug)]

@@ -24,10 +24,10 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::live_servers::{Family, LiveServer};
 use crate::repo::tree::lookup::{self, Found, LookupError};
 use crate::repo::tree::{ChunkList, Entry, EntryKind, decode_directory};
-use crate::restore::items::Owner;
+use crate::restore::guard::trust::{Distrust, STRIPPED, Withheld, has_privileges, without_privileges};
 use crate::restore::options::Sample;
-use crate::restore::owners::Resolver;
-use crate::restore::trust::{Distrust, STRIPPED, Withheld, has_privileges, without_privileges};
+use crate::restore::plan::items::Owner;
+use crate::restore::plan::owners::Resolver;
 use crate::sys::dir::DirHandle;
 use crate::sys::exact_path::{ExactPath, bytes_of, path_of};
 

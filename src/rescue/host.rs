@@ -21,7 +21,7 @@ use crate::rescue::whole::has_data;
 use crate::rescue::{again, file, kept, older, servers, unchanged, used};
 use crate::restore::error::InUse;
 use crate::restore::options::literal_pattern;
-use crate::restore::owners::has_accounts;
+use crate::restore::plan::owners::has_accounts;
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::sys::exact_path::ExactPath;
 

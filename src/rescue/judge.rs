@@ -19,7 +19,7 @@ use crate::rescue::error::RescueError;
 use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Verdict, check_of};
 use crate::rescue::state::Loading;
 use crate::restore::options::literal_pattern;
-use crate::restore::owners::Resolver;
+use crate::restore::plan::owners::Resolver;
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::sys::error::show_path;
 use crate::sys::parallel;

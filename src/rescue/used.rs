@@ -22,7 +22,7 @@ use crate::plan::artefact::{Plan, Step, Work};
 use crate::rescue::error::RescueError;
 use crate::rescue::record::{Finding, Problem, Rehearsal, Subject};
 use crate::rescue::state::{Loading, loading_of};
-use crate::restore::in_use::is_database;
+use crate::restore::databases::in_use::is_database;
 use crate::sys::exact_path::{ExactPath, bytes_of, path_of};
 use crate::sys::file::{atomic_write, read_bounded};
 

@@ -1,5 +1,7 @@
 //! Cold storage: finds the packs that cannot be read yet, and estimates the wait for them.
 
+pub mod warming;
+
 use std::time::Duration;
 
 use serde::Serialize;

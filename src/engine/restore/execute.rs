@@ -5,17 +5,29 @@
 //! flags, set directory metadata (deepest first), and check timestamps that the target may be unable to
 //! store.
 
+pub(super) mod access;
+pub(super) mod compare;
+pub(super) mod content;
+pub(super) mod dirs;
+pub(super) mod fallback;
+pub(super) mod fetch;
+pub(super) mod finish;
+pub(super) mod nodes;
+pub(super) mod outcome;
+pub(super) mod run;
+pub(super) mod times;
+pub(super) mod verify;
+
 use std::sync::atomic::Ordering;
 use std::time::Instant;
 
 use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::restore::databases::in_use;
 use crate::restore::error::RestoreError;
-use crate::restore::fetch;
-use crate::restore::in_use;
+use crate::restore::execute::run::Run;
 use crate::restore::options::RestoreOptions;
 use crate::restore::plan::RestorePlan;
-use crate::restore::run::Run;
-use crate::restore::schedule::Schedule;
+use crate::restore::plan::schedule::Schedule;
 use crate::restore::source::Source;
 use crate::restore::summary::RestoreSummary;
 use crate::sys::habits::times::Moment;

@@ -4,14 +4,18 @@
 //! most likely a mistake. Whatever passes still harms nothing that is protected, because the walk spares it
 //! entry by entry (`spared`).
 
+pub(super) mod marks;
+pub(super) mod spared;
+pub mod trust;
+
 use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Component, Path, PathBuf};
 
+use crate::restore::guard::trust::Trust;
 use crate::restore::options::RestoreOptions;
 use crate::restore::source::Origin;
-use crate::restore::trust::Trust;
 use crate::sys::file::absolute;
 use crate::sys::holders::identity;
 use crate::sys::mounts::Mounts;

@@ -13,54 +13,18 @@
 //!
 //! Prioritisation, drills and drill evidence belong to higher floors; printing belongs to `cli`.
 
-mod access;
-mod branch;
 pub mod cold;
-mod compare;
-mod content;
+pub mod databases;
 pub mod device;
-mod dirs;
-mod doubts;
+pub mod earlier;
 pub mod error;
 pub mod execute;
-mod fallback;
-mod fetch;
-mod finish;
 pub mod guard;
-mod hard_links;
-pub mod in_use;
-pub mod incomplete;
-pub mod items;
-pub mod journal;
-mod leaf;
-mod listing;
-mod logs;
-mod marks;
-mod nodes;
-mod old_logs;
 pub mod options;
-mod outcome;
-pub mod owners;
 pub mod plan;
-mod receipt;
-mod remnants;
-mod report;
 pub mod repository;
-mod rules;
-mod run;
-mod schedule;
-mod scope;
-mod selection;
 pub mod source;
-mod spared;
-mod spellings;
-mod strays;
 pub mod summary;
-mod times;
-pub mod trust;
-mod verify;
-mod walk;
-pub mod warming;
 
 #[cfg(test)]
 mod tests;

@@ -1,24 +1,40 @@
 //! The plan: what a restore will do, as data. Planning changes nothing, anywhere.
 
+pub(super) mod branch;
+pub(super) mod hard_links;
+pub mod incomplete;
+pub mod items;
+pub(super) mod leaf;
+pub(super) mod listing;
+pub mod owners;
+pub(super) mod report;
+pub(super) mod rules;
+pub(super) mod schedule;
+pub(super) mod scope;
+pub(super) mod selection;
+pub(super) mod spellings;
+pub(super) mod strays;
+pub(super) mod walk;
+
 use std::path::PathBuf;
 
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::repo::tree::{Entry, EntryKind};
 use crate::restore::cold::{self, ColdCounts, ColdPack};
+use crate::restore::earlier::journal::{self, Past};
+use crate::restore::earlier::receipt::Mark;
 use crate::restore::error::RestoreError;
+use crate::restore::guard::marks::Marks;
+use crate::restore::guard::trust::{Trust, Withheld};
 use crate::restore::guard::{Guards, Refusal};
-use crate::restore::items::{Action, Deletion, Item, Items, Respelling};
-use crate::restore::journal::{self, Past};
-use crate::restore::marks::Marks;
 use crate::restore::options::RestoreOptions;
-use crate::restore::owners::Resolver;
-use crate::restore::receipt::Mark;
-use crate::restore::schedule::{BlockRef, Schedule};
+use crate::restore::plan::items::{Action, Deletion, Item, Items, Respelling};
+use crate::restore::plan::owners::Resolver;
+use crate::restore::plan::schedule::{BlockRef, Schedule};
+use crate::restore::plan::walk::{Found, Walk};
 use crate::restore::source::{Origin, PackRef, Source};
 use crate::restore::summary::Incomplete;
-use crate::restore::trust::{Trust, Withheld};
-use crate::restore::walk::{Found, Walk};
 use crate::sys::dir::DirHandle;
 use crate::sys::table::Table;
 

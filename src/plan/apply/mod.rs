@@ -34,7 +34,7 @@ use crate::plan::artefact::{Plan, Step};
 use crate::plan::error::PlanError;
 use crate::plan::safeguards::Safeguards;
 use crate::repo::read::IndexedRepository;
-use crate::restore::warming::Warming;
+use crate::restore::cold::warming::Warming;
 
 /// The user's options for applying a plan.
 #[derive(Clone, Debug, Default)]

@@ -21,7 +21,7 @@ use crate::plan::evidence;
 use crate::plan::file::model::TargetKind;
 use crate::plan::forecast::{Objective, State, Verdict};
 use crate::plan::verify;
-use crate::restore::warming::Warming;
+use crate::restore::cold::warming::Warming;
 use crate::sys::error::SysError;
 use crate::sys::file::create_private_dir;
 use crate::sys::journal::Journal;

@@ -12,10 +12,10 @@ use crate::plan::apply::log::Line;
 use crate::plan::artefact::Step;
 use crate::plan::error::PlanError;
 use crate::repo::read::IndexedRepository;
+use crate::restore::cold::warming::{Warming, warm};
 use crate::restore::cold::{ColdCounts, find};
 use crate::restore::repository::RepositorySource;
 use crate::restore::source::{PackRef, Source as _};
-use crate::restore::warming::{Warming, warm};
 
 /// Warms up everything that `steps` read; returns whether that was necessary. `note` writes to the journal.
 pub fn see<'s>(

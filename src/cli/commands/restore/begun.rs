@@ -15,7 +15,7 @@ use crate::cli::exit::Failure;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::name::Base;
 use crate::repo::snapshot::choose::{SnapshotList, describe, series};
-use crate::restore::journal;
+use crate::restore::earlier::journal;
 use crate::restore::repository::RepositorySource;
 use crate::restore::source::Source as _;
 use crate::sys::file::remove_if_present;

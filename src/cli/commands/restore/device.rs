@@ -18,13 +18,13 @@ use crate::plan::apply::Operator as _;
 use crate::plan::apply::disks::{Candidate, identity_of, signatures};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind};
+use crate::restore::cold::warming::warm;
 use crate::restore::cold::{self, ColdCounts};
 use crate::restore::device::{DeviceError, Differences, Lost, Target, Watch};
 use crate::restore::error::RestoreError;
 use crate::restore::guard::Guards;
+use crate::restore::guard::trust::{Consent, Trust};
 use crate::restore::repository::RepositorySource;
-use crate::restore::trust::{Consent, Trust};
-use crate::restore::warming::warm;
 use crate::sys::error::show_path;
 use crate::text::{escape, format};
 

@@ -2,7 +2,7 @@
 
 use super::world::{Place, World, noise};
 use crate::base::monitor::{Interrupt, Silent};
-use crate::restore::warming::{Warming, warm_up};
+use crate::restore::cold::warming::{Warming, warm_up};
 use crate::store::archive::{WarmUp, WarmUpSpeed};
 
 #[test]

@@ -352,7 +352,7 @@ fn a_file_that_was_finished_before_a_reboot_and_is_shorter_now_is_not_overwritte
     let done = |path: &str| {
         format!(
             "done {} 200000 0 0\n",
-            crate::base::hex::encode(&crate::restore::journal::path_hash(path.as_bytes()))
+            crate::base::hex::encode(&crate::restore::earlier::journal::path_hash(path.as_bytes()))
         )
     };
     let lines = std::fs::read_to_string(&journal).unwrap().replace("boot ", "boot earlier-");

@@ -21,12 +21,12 @@ use crate::index::rows::Location;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
 use crate::restore::error::RestoreError;
 use crate::restore::execute::execute;
+use crate::restore::guard::trust::{Consent, Trust};
 use crate::restore::guard::{Guards, UNPROTECTED};
 use crate::restore::options::RestoreOptions;
 use crate::restore::plan::{RestorePlan, plan};
 use crate::restore::source::{Origin, PackRef, Source, SourceError, TakeEntry};
 use crate::restore::summary::RestoreSummary;
-use crate::restore::trust::{Consent, Trust};
 use crate::store::archive::{ArchiveClass, WarmUp, Warmth};
 
 /// Size at which a block is full.

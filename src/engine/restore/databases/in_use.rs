@@ -1,0 +1,197 @@
+//! Finds databases in use among the files that a restore would replace or delete.
+//!
+//! A database server does not notice that its files were replaced. It keeps using the unlinked files, or
+//! mixes old and new, and everything is lost when it stops. Replacing other open files, such as logs, does no
+//! harm.
+
+use std::collections::{BTreeMap, HashMap};
+use std::ffi::OsStr;
+use std::fs::{self, File};
+use std::io::Read as _;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+
+use crate::restore::databases::old_logs;
+use crate::restore::error::InUse;
+use crate::restore::plan::RestorePlan;
+use crate::sys::error::show_path;
+use crate::sys::exact_path::{bytes_of, path_of};
+use crate::sys::holders::{Holder, Identity, data_elsewhere, holders, identity, service};
+
+/// Servers whose working directory contains their data, and nothing else.
+const SERVERS: [&str; 4] = ["postgres", "postmaster", "mysqld", "mariadbd"];
+/// Servers that write a few dump files to their working directory, which may hold unrelated files.
+const DUMPING: [&str; 2] = ["redis-server", "valkey-server"];
+const DUMPS: [&str; 2] = [".rdb", ".aof"];
+/// Name fragments of files that are safe to change while the server runs.
+const HARMLESS: [&str; 7] = [".log", ".err", ".conf", ".cnf", ".pem", ".crt", ".key"];
+/// Magic bytes of a SQLite database.
+const SQLITE: &[u8] = b"SQLite format 3\0";
+/// Magic bytes of a Redis dump, and of one of Valkey since version 9.
+const REDIS: [&[u8]; 2] = [b"REDIS", b"VALKEY"];
+/// Suffixes of a SQLite database's companion files.
+const BESIDE_SQLITE: [&str; 3] = ["-wal", "-shm", "-journal"];
+
+/// The databases in use in which `plan` would replace, delete or add files.
+pub fn databases(plan: &RestorePlan) -> Vec<InUse> {
+    let holders = holders();
+    let mut search = Search::new(&plan.target, &holders);
+    let deleted = plan.deletions.iter().map(|deletion| deletion.path(&plan.items));
+    plan.overwritten().chain(deleted).for_each(|path| search.look(&path));
+    for path in plan.added() {
+        search.look_for_server(&path);
+    }
+    // A log used by a running program is not a leftover, even if its database file is unchanged.
+    let mut left = old_logs::find(plan);
+    left.iter().flat_map(|one| &one.paths).for_each(|path| search.look(bytes_of(path)));
+    let describe = |(below, holder): (Vec<u8>, &Holder)| {
+        let place = search.real(&below);
+        let shown = show_path(place.as_os_str().as_bytes());
+        let what = format!("{} (process {}) is using {shown}", holder.program, holder.process);
+        let beside = BESIDE_SQLITE
+            .iter()
+            .filter(|_| !place.is_dir())
+            .map(|end| path_of([&below[..], end.as_bytes()].concat()));
+        InUse {
+            paths: [path_of(&below[..])].into_iter().chain(beside).collect(),
+            below: path_of(below),
+            what,
+            next: match service(holder.process) {
+                Some(unit) => format!("stop it with `systemctl stop {unit}`"),
+                None => "stop that program".into(),
+            },
+        }
+    };
+    let found = search.found.iter().map(|(below, holder)| (below.clone(), *holder)).map(describe);
+    let mut all: Vec<InUse> = found.collect();
+    left.retain(|one| !all.iter().any(|used| used.below == one.below));
+    all.extend(left);
+    all
+}
+
+struct Search<'a> {
+    target: &'a Path,
+    /// Maps each open file to a process that holds it, preferring a server.
+    open: HashMap<Identity, &'a Holder>,
+    /// The servers' data directories.
+    homes: HashMap<Identity, &'a Holder>,
+    /// Cached results of `server_of`, by directory.
+    known: HashMap<Vec<u8>, Option<(Vec<u8>, &'a Holder)>>,
+    found: BTreeMap<Vec<u8>, &'a Holder>,
+}
+
+impl<'a> Search<'a> {
+    fn new(target: &'a Path, holders: &'a [Holder]) -> Self {
+        let (mut open, mut homes) = (HashMap::new(), HashMap::new());
+        let top = identity("/");
+        for holder in holders {
+            let is_server = is_in(&SERVERS, holder) || is_in(&DUMPING, holder);
+            for file in &holder.files {
+                if is_server || !open.contains_key(file) {
+                    open.insert(*file, holder);
+                }
+            }
+            let home = holder.directory.filter(|home| is_server && Some(*home) != top);
+            // All processes of a server share one data directory, so handle it only once.
+            if let Some(home) = home.filter(|home| !homes.contains_key(home)) {
+                homes.insert(home, holder);
+                if is_in(&SERVERS, holder) {
+                    for place in data_elsewhere(holder.process) {
+                        open.insert(place, holder);
+                        homes.insert(place, holder);
+                    }
+                }
+            }
+        }
+        Self { target, open, homes, known: HashMap::new(), found: BTreeMap::new() }
+    }
+
+    fn real(&self, below: &[u8]) -> PathBuf {
+        self.target.join(OsStr::from_bytes(below.strip_prefix(b"/").unwrap_or(below)))
+    }
+
+    /// Checks a path that will be replaced or deleted, recursing into directories.
+    fn look(&mut self, path: &[u8]) {
+        let real = self.real(path);
+        if real.symlink_metadata().is_ok_and(|stat| stat.is_dir()) {
+            for entry in fs::read_dir(real).into_iter().flatten().flatten() {
+                self.look(&[path, b"/", entry.file_name().as_bytes()].concat());
+            }
+            return;
+        }
+        if !self.look_for_server(path)
+            && let Some((path, holder)) = self.open_database(path)
+        {
+            self.found.entry(path).or_insert(holder);
+        }
+    }
+
+    /// Checks whether the file, which need not exist, is part of a server's data.
+    fn look_for_server(&mut self, path: &[u8]) -> bool {
+        if self.homes.is_empty() {
+            return false;
+        }
+        let (directory, name) = path.split_at(path.iter().rposition(|byte| *byte == b'/').unwrap_or(0));
+        let used = match self.server_of(directory) {
+            Some((home, server)) if is_in(&SERVERS, server) && is_data(name) => (home, server),
+            Some((_, server))
+                if is_in(&DUMPING, server) && DUMPS.iter().any(|end| name.ends_with(end.as_bytes())) =>
+            {
+                (path.to_vec(), server)
+            }
+            _ => return false,
+        };
+        self.found.entry(used.0).or_insert(used.1);
+        true
+    }
+
+    /// The server data directory that is or contains `directory`, with its server.
+    fn server_of(&mut self, directory: &[u8]) -> Option<(Vec<u8>, &'a Holder)> {
+        if let Some(known) = self.known.get(directory) {
+            return known.clone();
+        }
+        let home = |path: &Path| identity(path).and_then(|id| self.homes.get(&id).copied());
+        let found = match (home(&self.real(directory)), directory.iter().rposition(|byte| *byte == b'/')) {
+            (Some(server), _) => Some((directory.to_vec(), server)),
+            (None, Some(at)) => self.server_of(&directory[..at]),
+            (None, None) => {
+                let target = fs::canonicalize(self.target).unwrap_or_default();
+                target.ancestors().find_map(home).map(|server| (Vec::new(), server))
+            }
+        };
+        self.known.insert(directory.to_vec(), found.clone());
+        found
+    }
+
+    /// The open database that `path` belongs to: a SQLite file, or a server file outside its data directory.
+    fn open_database(&self, path: &[u8]) -> Option<(Vec<u8>, &'a Holder)> {
+        let user = |path: &[u8]| identity(self.real(path)).and_then(|id| self.open.get(&id).copied());
+        let own = user(path);
+        if let Some(server) = own.filter(|own| is_in(&SERVERS, own) && is_data(path)) {
+            return Some((path.to_vec(), server));
+        }
+        let main = BESIDE_SQLITE.iter().find_map(|end| path.strip_suffix(end.as_bytes()));
+        let holder = own.or_else(|| main.and_then(user))?;
+        let main = main.unwrap_or(path);
+        begins_with(&self.real(main), SQLITE).then(|| (main.to_vec(), holder))
+    }
+}
+
+/// Whether the file is a SQLite database or a Redis dump.
+pub fn is_database(file: &Path) -> bool {
+    begins_with(file, SQLITE) || REDIS.iter().any(|magic| begins_with(file, magic))
+}
+
+fn begins_with(file: &Path, mark: &[u8]) -> bool {
+    let mut start = vec![0; mark.len()];
+    File::open(file).and_then(|mut file| file.read_exact(&mut start)).is_ok() && start == mark
+}
+
+fn is_in(programs: &[&str], holder: &Holder) -> bool {
+    programs.contains(&holder.program.as_str())
+}
+
+fn is_data(path: &[u8]) -> bool {
+    let name = Path::new(OsStr::from_bytes(path)).file_name().unwrap_or_default().to_string_lossy();
+    !HARMLESS.iter().any(|part| name.contains(part))
+}

@@ -1,0 +1,6 @@
+//! What earlier restores have left at a target, and how far that is believed.
+
+pub(super) mod doubts;
+pub mod journal;
+pub(super) mod receipt;
+pub(super) mod remnants;

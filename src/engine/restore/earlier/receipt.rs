@@ -1,0 +1,134 @@
+//! The receipt of a restore: which files it left with which contents, so that the next need not read them.
+//!
+//! Recording each file's inode and change time would cost a call for each. Instead, a file's mark combines
+//! its name and contents with the inode and change time of its directory, and the receipt has the moment at
+//! which the restore ended. While the directory is unchanged, its names lead to the same files; and a file
+//! that was written to has a later change time. What is not seen is a change during the restore that also
+//! keeps the file's size and modification time.
+//!
+//! A receipt is a cache. It ends when the machine restarts, because a crash may have cost files their
+//! contents.
+
+use std::collections::HashMap;
+use std::fs;
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
+
+use crate::base::time::Timestamp;
+use crate::repo::tree::Entry;
+use crate::restore::earlier::journal;
+use crate::restore::options::RestoreOptions;
+use crate::sys::habits::times::Moment;
+use crate::sys::stat::Stat;
+use crate::sys::{file, process};
+
+/// Largest receipt that is read; a hundred million files fit.
+const MAX_BYTES: u64 = 2 << 30;
+/// Receipts that are kept for one repository; most targets are never restored to again.
+const KEPT_MAX: usize = 32;
+/// Marks in one write.
+const WRITTEN_AT_ONCE: usize = 4096;
+
+pub type Mark = [u8; 16];
+
+/// Identifies the name and contents of a file.
+pub fn mark_of(entry: &Entry) -> Mark {
+    let mut rest = entry.name.clone();
+    rest.push(0);
+    let numbers = entry.holes.iter().flat_map(|(offset, len)| [*offset, *len]).chain([entry.size]);
+    numbers.for_each(|number| rest.extend_from_slice(&number.to_le_bytes()));
+    entry.chunks.key(&rest)
+}
+
+/// Identifies a directory in its present state, until the machine restarts.
+fn mark_of_directory(boot: &str, stat: &Stat) -> Mark {
+    let Stat { dev, ino, ctime, .. } = stat;
+    journal::path_hash(format!("{boot} {dev} {ino} {} {}", ctime.seconds, ctime.nanos).as_bytes())
+}
+
+fn combined(file: Mark, directory: Mark) -> Mark {
+    (u128::from_le_bytes(file) ^ u128::from_le_bytes(directory)).to_le_bytes()
+}
+
+fn path_of(options: &RestoreOptions, repository_id: &str) -> PathBuf {
+    options.state_dir.join("receipts").join(journal::place(options, repository_id))
+}
+
+/// The receipt of the last restore with the same target and options.
+pub struct Receipt {
+    boot: String,
+    ended: Moment,
+    /// Sorted.
+    marks: Vec<Mark>,
+}
+
+impl Receipt {
+    /// The file has the moment in 12 bytes, the marks, and a hash of both.
+    pub fn read(options: &RestoreOptions, repository_id: &str) -> Option<Self> {
+        let bytes = file::read_bounded(&path_of(options, repository_id), MAX_BYTES).ok()?;
+        let (body, hash) = bytes.split_last_chunk::<32>()?;
+        let (seconds, rest) = body.split_first_chunk::<8>()?;
+        let (nanos, marks) = rest.split_first_chunk::<4>()?;
+        let ended = Moment(Timestamp::from((i64::from_le_bytes(*seconds), u32::from_le_bytes(*nanos))));
+        // After the clock was set back, new changes would look older than the receipt.
+        if blake3::hash(body).as_bytes() != hash || ended.0 > Moment::now().0 {
+            return None;
+        }
+        let mut marks = marks.as_chunks::<16>().0.to_vec();
+        marks.sort_unstable();
+        Some(Self { boot: process::boot_id()?, ended, marks })
+    }
+
+    /// Whether `file` in `directory` is as that restore left it, with the contents that `mark` stands for.
+    pub fn has(&self, mark: Mark, directory: &Stat, file: &Stat) -> bool {
+        self.ended.follows_change_of(file)
+            && self.marks.binary_search(&combined(mark, mark_of_directory(&self.boot, directory))).is_ok()
+    }
+
+    /// Leaves the receipt of a restore that made its last change before `ended`. `files` come with the number
+    /// of their directory, which `look` examines. A failure only costs time.
+    pub fn write(
+        (options, repository_id): (&RestoreOptions, &str),
+        ended: Moment,
+        files: impl Iterator<Item = (u32, Mark)>,
+        mut look: impl FnMut(u32) -> Option<Stat>,
+    ) {
+        let Some(boot) = process::boot_id() else { return };
+        let mut known = HashMap::new();
+        let marks = files.filter_map(|(parent, mark)| {
+            let directory = known.entry(parent).or_insert_with(|| {
+                let stat = look(parent).filter(|stat| ended.follows_change_of(stat))?;
+                Some(mark_of_directory(&boot, &stat))
+            });
+            Some(combined(mark, (*directory)?))
+        });
+        let path = path_of(options, repository_id);
+        if let Some(directory) = path.parent().filter(|parent| file::create_private_dir(parent).is_ok()) {
+            let _ = file::atomic_replace(&path, |file| encode(ended, marks, file));
+            remove_oldest(directory);
+        }
+        ended.let_pass();
+    }
+}
+
+fn encode(ended: Moment, mut marks: impl Iterator<Item = Mark>, out: &mut impl Write) -> io::Result<()> {
+    let mut bytes = [&ended.0.seconds.to_le_bytes()[..], &ended.0.nanos.to_le_bytes()].concat();
+    let mut hasher = blake3::Hasher::new();
+    while !bytes.is_empty() {
+        hasher.update(&bytes);
+        out.write_all(&bytes)?;
+        bytes.clear();
+        marks.by_ref().take(WRITTEN_AT_ONCE).for_each(|mark| bytes.extend_from_slice(&mark));
+    }
+    out.write_all(hasher.finalize().as_bytes())
+}
+
+fn remove_oldest(directory: &Path) {
+    let entries = fs::read_dir(directory).into_iter().flatten().flatten();
+    let mut all: Vec<_> =
+        entries.filter_map(|entry| Some((entry.metadata().ok()?.modified().ok()?, entry.path()))).collect();
+    all.sort_unstable();
+    for (_, path) in all.iter().rev().skip(KEPT_MAX) {
+        let _ = file::remove_if_present(path);
+    }
+}

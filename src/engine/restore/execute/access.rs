@@ -1,0 +1,92 @@
+//! Makes read-only directories writable for the restore, and gives them their proper permissions afterwards.
+//!
+//! Symbolic links in ancestor paths are resolved once at the start, and their targets stay open. Read-only
+//! directories that we own are made writable, as are immutable ones if we are root. Requested directories
+//! immediately lose any permissions beyond the snapshot's. Immutable and append-only flags are set after all
+//! other work.
+
+use std::collections::HashSet;
+use std::sync::PoisonError;
+
+use crate::repo::tree::EntryKind;
+use crate::restore::execute::run::Run;
+use crate::restore::plan::items::{Action, ROOT};
+use crate::sys::meta::flags::FORBIDDING;
+use crate::sys::process;
+
+impl Run<'_> {
+    /// Makes directories writable if their contents will change.
+    pub fn open_up(&self) {
+        let items = &self.plan.items;
+        let root_refuses = self.target.root().handle().stat().is_ok_and(|stat| stat.refuses_work());
+        if !root_refuses && items.list().iter().all(|item| !item.needs_opening) {
+            return;
+        }
+        let changes = |action| matches!(action, Action::Create | Action::Update);
+        let changed = items.list().iter().filter(|item| changes(item.action)).map(|item| item.parent);
+        let changed = changed.chain(self.plan.respellings.iter().map(|one| one.parent));
+        let busy: HashSet<u32> = changed.chain(self.plan.deletions.iter().map(|one| one.parent)).collect();
+        if root_refuses && busy.contains(&ROOT) {
+            match self.target.root().open_up_self(None) {
+                Ok(opened) => self.opened.lock().unwrap_or_else(PoisonError::into_inner).push(opened),
+                Err(error) => self.warn(&error),
+            }
+        }
+        let mut dirs = self.dirs();
+        for number in (0..items.len()).filter(|number| items.get(*number).needs_opening) {
+            let item = items.get(number);
+            if item.is_way && process::is_root() && !busy.contains(&number) {
+                continue;
+            }
+            let wanted = (!item.is_way).then_some(u32::from(item.mode));
+            let opened = match self.ways.get(&number) {
+                Some(dir) => dir.open_up_self(wanted),
+                None => dirs.get(item.parent).and_then(|dir| dir.open_up(items.name(number), wanted)),
+            };
+            match opened {
+                // Only ancestors need resetting: requested directories get the snapshot's permissions at the
+                // end.
+                Ok(opened) if item.is_way => {
+                    self.opened.lock().unwrap_or_else(PoisonError::into_inner).push(opened);
+                }
+                Err(error) if busy.contains(&number) => self.fail(number, &error),
+                _ => {}
+            }
+        }
+    }
+
+    /// Restores the original permissions of directories that are only ancestors of the requested paths.
+    pub fn close_again(&self) {
+        let mut opened = std::mem::take(&mut *self.opened.lock().unwrap_or_else(PoisonError::into_inner));
+        while let Some(dir) = opened.pop() {
+            if let Err(error) = dir.close_again() {
+                self.warn(&error);
+            }
+        }
+    }
+
+    /// Makes files immutable or append-only again. Afterwards they can be neither renamed nor linked.
+    pub fn lock_files(&self) {
+        if !process::is_root() {
+            // Only root can set these flags; the plan has already reported that.
+            return;
+        }
+        let items = &self.plan.items;
+        let mut dirs = self.dirs();
+        for number in 0..items.len() {
+            let Some(extra) = items.extra(number).filter(|extra| extra.flags & FORBIDDING != 0) else {
+                continue;
+            };
+            let item = items.get(number);
+            let is_restored = !matches!(item.action, Action::Kept | Action::Refuse | Action::Lost);
+            if item.kind != EntryKind::File || !is_restored || self.has_failed(number) {
+                continue;
+            }
+            let locked =
+                dirs.get(item.parent).and_then(|dir| dir.set_file_flags(items.name(number), extra.flags));
+            if let Err(error) = locked {
+                self.note_metadata(number, &[error]);
+            }
+        }
+    }
+}

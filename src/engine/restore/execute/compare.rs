@@ -1,0 +1,307 @@
+//! Updates existing files: keeps the parts that already match, and fetches only the rest.
+//!
+//! A chunk at its expected offset is recognised by its hash. To find chunks that have moved, the old file is
+//! run through the repository's chunker. A small file, or one whose chunks have moved, is written to a
+//! temporary file that replaces it when complete; a large file is updated in place.
+
+use std::collections::{HashMap, HashSet};
+use std::fs::File;
+use std::io;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::base::ids::ChunkId;
+use crate::base::limits;
+use crate::chunker::Chunker;
+use crate::repo::tree::EntryKind;
+use crate::restore::execute::content::segments;
+use crate::restore::execute::run::{Run, Slot, WriteMode};
+use crate::restore::execute::verify::has_chunk;
+use crate::restore::plan::items::{Action, Hole, Item, Placement};
+use crate::sys::error::{SysError, SysResult};
+use crate::sys::meta::sparse;
+use crate::sys::parallel;
+use crate::sys::process;
+use crate::sys::stat::Stat;
+use crate::sys::target::attributes::Attributes;
+use crate::sys::target::{TargetDir, content};
+
+/// Smaller files are replaced via a temporary file, which is cheap and never leaves a partial update.
+const IN_PLACE_MIN_BYTES: u64 = 16 << 20;
+
+/// Marks the placements that must still be fetched; `None` means all.
+pub type WantedList = Option<Vec<AtomicBool>>;
+
+impl Run<'_> {
+    /// Compares all files to be updated; returns the placements that must be fetched.
+    pub fn compare(&self) -> WantedList {
+        let items = &self.plan.items;
+        let is_update = |number: &u32| {
+            let item = items.get(*number);
+            let is_link = items.extra(*number).is_some_and(|extra| extra.link_to.is_some());
+            item.kind == EntryKind::File && item.action == Action::Update && !is_link
+        };
+        let updates: Vec<u32> = (0..items.len()).filter(is_update).collect();
+        if updates.is_empty() {
+            return None;
+        }
+        let changes = |want: &Placement| items.get(want.item).changes_contents();
+        let wanted: Vec<AtomicBool> =
+            items.placements().iter().map(|want| AtomicBool::new(changes(want))).collect();
+        let start = || self.dirs();
+        parallel::for_each(self.workers, updates.len(), 1, start, |dirs, at| {
+            let number = updates[at];
+            let compared =
+                dirs.get(items.get(number).parent).and_then(|dir| self.compare_file(&dir, number, &wanted));
+            if let Err(error) = compared {
+                self.fail(number, &error);
+                if let Ok(dir) = dirs.get(items.get(number).parent) {
+                    self.give_up(&dir, number);
+                }
+            }
+            if self.has_failed(number) {
+                let (first, list) = items.placements_of(number);
+                wanted[first..first + list.len()]
+                    .iter()
+                    .for_each(|want| want.store(false, Ordering::Relaxed));
+            }
+            !self.stopped()
+        });
+        Some(wanted)
+    }
+
+    fn compare_file(&self, dir: &TargetDir, number: u32, wanted: &[AtomicBool]) -> SysResult<()> {
+        let items = &self.plan.items;
+        let (item, name) = (items.get(number), items.name(number));
+        let (first, placements) = items.placements_of(number);
+        let holes = items.holes(number);
+        let Ok((old, stat)) = dir.handle().open_regular_child(name) else {
+            // An unreadable file can still be replaced.
+            self.set_way(number, WriteMode::Beside);
+            return self.finish_if_whole(dir, number, &[]);
+        };
+        let mut reader = Reader { run: self, file: &old, size: stat.size, buffer: Vec::new() };
+        let mut found: Vec<Option<Place>> =
+            placements.iter().map(|want| reader.is_in_place(want, holes).then_some(Place::Home)).collect();
+        let is_whole = found.iter().all(Option::is_some);
+        if is_whole && stat.size == item.size && has_holes(&old, &stat, holes) {
+            wanted[first..first + placements.len()]
+                .iter()
+                .for_each(|want| want.store(false, Ordering::Relaxed));
+            let wanted = self.wanted(number, false);
+            let mut attributes = wanted.attributes();
+            if attributes.are_of(&stat) {
+                // Skip matching attributes: setting them would only bump the ctime, which backups use to
+                // detect changes.
+                attributes = Attributes {
+                    xattrs: attributes.xattrs,
+                    flags: attributes.flags,
+                    ..Attributes::default()
+                };
+            }
+            self.note_metadata(number, &dir.set_child_attributes(name, &attributes));
+            self.count_matching(number);
+            return Ok(());
+        }
+        if !is_whole && holes.is_empty() {
+            reader.find_moved(placements, &mut found);
+        }
+        let mut way = choose_way(&stat, item, is_whole, placements, &found);
+        if way == WriteMode::InPlace && is_running(dir, name) {
+            way = WriteMode::Beside;
+        } else if stat.is_mount_root() && !dir.is_writable() {
+            way = WriteMode::InPlace;
+        }
+        self.set_way(number, way);
+        if way == WriteMode::InPlace {
+            found.iter_mut().filter(|place| **place != Some(Place::Home)).for_each(|place| *place = None);
+        }
+        self.take_over(dir, number, &mut reader, &mut found)?;
+        for (at, place) in found.iter().enumerate() {
+            if place.is_some() {
+                wanted[first + at].store(false, Ordering::Relaxed);
+                self.counters.reused.fetch_add(u64::from(placements[at].len), Ordering::Relaxed);
+            }
+        }
+        self.finish_if_whole(dir, number, &found)
+    }
+
+    fn set_way(&self, number: u32, way: WriteMode) {
+        let slot = Slot { way, ..Slot::default() };
+        let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+        slots.insert(number, Arc::new(Mutex::new(slot)));
+    }
+
+    /// Copies chunks found in the old file to their new offsets. A chunk that has changed in the meantime is
+    /// fetched instead.
+    fn take_over(
+        &self,
+        dir: &TargetDir,
+        number: u32,
+        reader: &mut Reader<'_>,
+        found: &mut [Option<Place>],
+    ) -> SysResult<()> {
+        let items = &self.plan.items;
+        let (_, placements) = items.placements_of(number);
+        let holes = items.holes(number);
+        let named = |error| SysError::new("write", self.path(number), error);
+        if self.slot_way(number) == WriteMode::InPlace {
+            if reader.size != items.get(number).size || !holes.is_empty() {
+                let file = self.open_slot(dir, number)?;
+                content::set_len(&file, items.get(number).size).map_err(named)?;
+                for hole in holes {
+                    content::punch_hole(&file, hole.offset, hole.len).map_err(named)?;
+                }
+            }
+            return Ok(());
+        }
+        if found.iter().all(Option::is_none) {
+            return Ok(());
+        }
+        let file = self.open_slot(dir, number)?;
+        for (want, place) in placements.iter().zip(found) {
+            let is_here = match place {
+                None => continue,
+                Some(Place::Home) => reader.is_in_place(want, holes),
+                Some(Place::Moved(offset)) => reader.is_at(want, *offset),
+            };
+            if !is_here {
+                *place = None;
+                continue;
+            }
+            let mut left = reader.buffer.as_slice();
+            for (offset, len) in segments(holes, want.content_at, u64::from(want.len)) {
+                let (now, after) = left.split_at(len as usize);
+                content::write_all_at(&file, now, offset).map_err(named)?;
+                left = after;
+            }
+            if self.stopped() {
+                return Ok(());
+            }
+        }
+        Ok(())
+    }
+
+    /// Finishes a file for which nothing needs to be fetched.
+    fn finish_if_whole(&self, dir: &TargetDir, number: u32, found: &[Option<Place>]) -> SysResult<()> {
+        let count = self.plan.items.get(number).chunk_count as usize;
+        if found.iter().flatten().count() == count && !self.stopped() {
+            self.finish_file(dir, number)?;
+            self.finished_file(number);
+        }
+        Ok(())
+    }
+}
+
+/// Where in the old file a chunk was found.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Place {
+    Home,
+    /// At another offset.
+    Moved(u64),
+}
+
+/// Whether `wanted` is empty or matches the holes in `file`, which proves that those ranges are zeros.
+pub fn has_holes(file: &File, stat: &Stat, wanted: &[Hole]) -> bool {
+    if wanted.is_empty() {
+        return true;
+    }
+    let found = sparse::holes(file, stat.size, limits::HOLE_MIN_BYTES, limits::HOLES_MAX);
+    found.is_ok_and(|found| found.into_iter().eq(wanted.iter().map(|hole| (hole.offset, hole.len))))
+}
+
+/// True if the file is a running executable, which cannot be written to but can be replaced.
+fn is_running(dir: &TargetDir, name: &[u8]) -> bool {
+    let opened = dir.open_existing_for_update(name);
+    opened.is_err_and(|error| error.io_kind() == io::ErrorKind::ExecutableFileBusy)
+}
+
+fn choose_way(
+    stat: &Stat,
+    item: &Item,
+    is_whole: bool,
+    placements: &[Placement],
+    found: &[Option<Place>],
+) -> WriteMode {
+    let bytes = |wanted: fn(&Place) -> bool| -> u64 {
+        let pairs = placements.iter().zip(found);
+        pairs
+            .filter(|(_, place)| place.as_ref().is_some_and(wanted))
+            .map(|(want, _)| u64::from(want.len))
+            .sum()
+    };
+    let moved = bytes(|place| matches!(place, Place::Moved(_)));
+    let home = bytes(|place| *place == Place::Home);
+    let has_others = stat.nlink > 1 && !item.keeps_links;
+    if has_others || (stat.mode12 & 0o600 != 0o600 && !process::is_root()) {
+        // Replace the file: either it is not writable, or it has hard links that may be separate files in the
+        // snapshot.
+        WriteMode::Beside
+    } else if is_whole || item.keeps_links || (item.size >= IN_PLACE_MIN_BYTES && home >= moved && home > 0) {
+        WriteMode::InPlace
+    } else {
+        WriteMode::Beside
+    }
+}
+
+struct Reader<'a> {
+    run: &'a Run<'a>,
+    file: &'a File,
+    size: u64,
+    buffer: Vec<u8>,
+}
+
+impl Reader<'_> {
+    fn is_in_place(&mut self, want: &Placement, holes: &[Hole]) -> bool {
+        has_chunk(self.run.source, self.file, want, holes, &mut self.buffer)
+    }
+
+    fn is_at(&mut self, want: &Placement, offset: u64) -> bool {
+        self.buffer.resize(want.len as usize, 0);
+        content::read_exact_at(self.file, &mut self.buffer, offset).is_ok()
+            && self.run.source.chunk_id(&self.buffer) == want.id
+    }
+
+    /// Searches the whole old file for chunks that are not at their expected offsets.
+    fn find_moved(&mut self, placements: &[Placement], found: &mut [Option<Place>]) {
+        let pairs = placements.iter().zip(found.iter());
+        let missing: HashSet<ChunkId> =
+            pairs.filter(|(_, place)| place.is_none()).map(|(want, _)| want.id).collect();
+        // Without a chunker, or if reading fails, everything is simply fetched.
+        let Ok(chunker) = self.run.source.chunker() else { return };
+        let moved = self.chunks(&chunker, &missing);
+        for (want, place) in placements.iter().zip(found).filter(|(_, place)| place.is_none()) {
+            *place = moved.get(&want.id).map(|offset| Place::Moved(*offset));
+        }
+    }
+
+    fn chunks(&mut self, chunker: &Chunker, missing: &HashSet<ChunkId>) -> HashMap<ChunkId, u64> {
+        let mut moved = HashMap::new();
+        let window = chunker.max_bytes().max(1 << 20) * 2;
+        let (mut data, mut start, mut offset, mut read) = (Vec::new(), 0, 0u64, 0u64);
+        loop {
+            let ended = read >= self.size;
+            let Some(len) = chunker.first_len(&data[start..], ended) else {
+                if ended || self.run.stopped() {
+                    return moved;
+                }
+                data.drain(..start);
+                start = 0;
+                let step = ((window - data.len()) as u64).min(self.size - read) as usize;
+                let at = data.len();
+                data.resize(at + step, 0);
+                if content::read_exact_at(self.file, &mut data[at..], read).is_err() {
+                    return moved;
+                }
+                read += step as u64;
+                continue;
+            };
+            let id = self.run.source.chunk_id(&data[start..start + len]);
+            if missing.contains(&id) {
+                moved.entry(id).or_insert(offset);
+            }
+            start += len;
+            offset += len as u64;
+        }
+    }
+}

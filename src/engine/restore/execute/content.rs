@@ -1,0 +1,504 @@
+//! Writes blocks into files, after checking every chunk against its id.
+
+use std::collections::HashMap;
+use std::fs::File;
+use std::io;
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex, PoisonError};
+
+use bytes::Bytes;
+
+use crate::base::error_kind::{ErrorKind, chain};
+use crate::base::hex;
+use crate::base::ids::ChunkId;
+use crate::base::limits;
+use crate::compress::Decompressor;
+use crate::restore::earlier::journal::path_hash;
+use crate::restore::execute::dirs::Dirs;
+use crate::restore::execute::run::{Run, Slot, WriteMode};
+use crate::restore::plan::items::{Hole, Placement};
+use crate::restore::plan::schedule::{Job, Schedule};
+use crate::restore::source::SourceError;
+use crate::sys::error::{SysError, SysResult, show_path};
+use crate::sys::habits;
+use crate::sys::target::{TargetDir, content};
+
+/// Shortest run of zeros that becomes a hole with `--sparse`.
+const ZERO_RUN_BYTES: usize = 64 << 10;
+/// Maximum multi-block files kept open at once, if the process's descriptor limit allows.
+const OPEN_FILES_MAX: usize = 192;
+/// Minimum file size for preallocation.
+const PREALLOCATE_MIN_BYTES: u64 = 4 << 20;
+
+/// The temporary name of an incomplete file.
+fn name_beside(path: &[u8]) -> Vec<u8> {
+    format!(".lifeboat-{}", hex::encode(&path_hash(path))).into_bytes()
+}
+
+/// The name given to an existing file that could only be updated in part.
+fn name_incomplete(path: &[u8]) -> Vec<u8> {
+    format!(".lifeboat-incomplete-{}", hex::encode(&path_hash(path))).into_bytes()
+}
+
+/// The state of one writing thread.
+pub struct Writer<'r> {
+    run: &'r Run<'r>,
+    dirs: Dirs<'r>,
+    decompressor: Decompressor,
+    block: Vec<u8>,
+    /// Results for the chunks of the current block, by offset and length: the id, and whether it matched.
+    checked: HashMap<(u32, u32), (ChunkId, bool)>,
+}
+
+impl<'r> Writer<'r> {
+    pub fn new(run: &'r Run<'r>) -> Result<Self, SourceError> {
+        let decompressor = Decompressor::new().map_err(|error| SourceError {
+            kind: ErrorKind::Failed,
+            what: "zstd cannot be set up".into(),
+            source: Some(Box::new(error)),
+        })?;
+        // Untouched memory costs nothing, whereas growing leaves the old buffer behind.
+        let block = Vec::with_capacity(2 * limits::BLOCK_TARGET_MAX_BYTES);
+        Ok(Self { run, dirs: run.dirs(), decompressor, block, checked: HashMap::new() })
+    }
+
+    /// Writes the contents of a job's block; `frame` is its data, or the reason why it could not be read.
+    pub fn write_job(&mut self, schedule: &Schedule, job: &Job, frame: Result<Bytes, String>) {
+        self.write_block(schedule, job, frame);
+        if let Err(error) = self.run.journal.flush() {
+            self.run.stop(error);
+        }
+    }
+
+    fn lose_block(&mut self, schedule: &Schedule, job: &Job, why: &str) {
+        let block = &self.run.plan.blocks[job.block as usize];
+        self.run.source.record_damage(self.run.plan.packs[block.pack as usize].name, block.offset);
+        let placements = self.run.plan.items.placements();
+        let numbers = &schedule.order[job.order.clone()];
+        for group in numbers.chunk_by(|one, two| same_item(placements, *one, *two)) {
+            let item = placements[group[0] as usize].item;
+            self.run.fail_text(item, why.to_owned(), true);
+            self.release(item, group.len());
+        }
+    }
+
+    fn write_block(&mut self, schedule: &Schedule, job: &Job, frame: Result<Bytes, String>) {
+        let run = self.run;
+        let found = &run.plan.blocks[job.block as usize];
+        let mut block = std::mem::take(&mut self.block);
+        let decoded = frame.and_then(|frame| {
+            let decoded = self.decompressor.decompress_into(&frame, found.raw_len as usize, &mut block);
+            let name = run.plan.packs[found.pack as usize].name;
+            decoded.map_err(|error| format!("pack {name} is damaged: {}", chain(&error)))
+        });
+        let is_right = decoded.is_ok() && run.is_right(schedule, job, &block);
+        if !is_right && let Some(better) = run.better_block(schedule, job) {
+            block = better;
+        } else if let Err(why) = decoded {
+            self.lose_block(schedule, job, &why);
+            self.block = block;
+            return;
+        }
+        self.checked.clear();
+        let placements = run.plan.items.placements();
+        let numbers = &schedule.order[job.order.clone()];
+        let (mut files, mut bytes) = (0, 0);
+        for group in numbers.chunk_by(|one, two| same_item(placements, *one, *two)) {
+            let item = placements[group[0] as usize].item;
+            match self.write_group(item, group, &block, is_right) {
+                Ok(written) => bytes += written,
+                Err(WriteFailure::System(error)) => run.fail(item, &error),
+                Err(WriteFailure::Damage(why)) => run.fail_text(item, why, true),
+                Err(WriteFailure::Before) => {}
+            }
+            files += u64::from(self.release(item, group.len()));
+            if run.stopped() {
+                break;
+            }
+        }
+        run.advance(files, bytes);
+        self.block = block;
+    }
+
+    /// Writes one file's pieces of a block, which are checked unless all that is needed of it `is_right`.
+    /// Returns the number of bytes written.
+    fn write_group(
+        &mut self,
+        number: u32,
+        group: &[u32],
+        block: &[u8],
+        is_right: bool,
+    ) -> Result<u64, WriteFailure> {
+        let run = self.run;
+        let items = &run.plan.items;
+        if run.has_failed(number) {
+            return Err(WriteFailure::Before);
+        }
+        for at in group.iter().filter(|_| !is_right) {
+            self.check(&items.placements()[*at as usize], block)?;
+        }
+        let item = items.get(number);
+        let is_simple = item.one_block && !run.updates(number);
+        let (dir, file) = if is_simple {
+            let dir = self.dirs.get(item.parent)?;
+            let file = dir.create_file(items.name(number))?;
+            (Some(dir), Arc::new(file))
+        } else {
+            (None, self.open(number)?)
+        };
+        let is_new = is_simple || run.slot_way(number) != WriteMode::InPlace;
+        let named = |error| SysError::new("write", run.path(number), error);
+        let holes = items.holes(number);
+        let skip_zeros = run.options.sparse && is_new;
+        let write = || -> SysResult<u64> {
+            if is_simple && (skip_zeros || !holes.is_empty()) {
+                content::set_len(&file, item.size).map_err(named)?;
+            }
+            let mut written = 0;
+            for (content_at, bytes) in pieces(items.placements(), group, block) {
+                write_content(&file, holes, content_at, bytes, skip_zeros).map_err(named)?;
+                written += bytes.len() as u64;
+            }
+            Ok(written)
+        };
+        Ok(match dir {
+            Some(dir) => run.fill_new(&dir, number, &file, write)?,
+            None => write()?,
+        })
+    }
+
+    /// Checks a chunk against its id; each chunk of a block is hashed only once.
+    fn check(&mut self, placement: &Placement, block: &[u8]) -> Result<(), WriteFailure> {
+        let key = (placement.offset, placement.len);
+        let known = self.checked.get(&key).filter(|(id, _)| *id == placement.id).map(|(_, right)| *right);
+        let right = known.unwrap_or_else(|| {
+            let start = placement.offset as usize;
+            let chunk = block.get(start..start + placement.len as usize);
+            chunk.is_some_and(|chunk| self.run.source.chunk_id(chunk) == placement.id)
+        });
+        self.checked.insert(key, (placement.id, right));
+        if right {
+            return Ok(());
+        }
+        let pack = self.run.plan.packs[self.run.plan.blocks[placement.block as usize].pack as usize].name;
+        Err(WriteFailure::Damage(format!(
+            "pack {pack} is damaged: chunk {} does not match its id",
+            placement.id
+        )))
+    }
+
+    /// Marks `count` placements of a file as handled. After the last placement, the file is finished or
+    /// abandoned; returns true if it was finished.
+    fn release(&mut self, number: u32, count: usize) -> bool {
+        let run = self.run;
+        let left = run.remaining[number as usize].fetch_sub(count as u32, Ordering::AcqRel);
+        if left != count as u32 || run.stopped() && !run.has_failed(number) {
+            return false;
+        }
+        let is_simple = run.plan.items.get(number).one_block && !run.updates(number);
+        if !is_simple && !run.has_failed(number) {
+            let finished = self.dirs.get(run.plan.items.get(number).parent);
+            if let Err(error) = finished.and_then(|dir| run.finish_file(&dir, number)) {
+                run.fail(number, &error);
+            }
+        }
+        if run.has_failed(number) {
+            if let Ok(dir) = self.dirs.get(run.plan.items.get(number).parent) {
+                run.give_up(&dir, number);
+            }
+            return false;
+        }
+        run.finished_file(number);
+        true
+    }
+
+    /// Opens the file `number`, creating it on first use.
+    fn open(&mut self, number: u32) -> SysResult<Arc<File>> {
+        let dir = self.dirs.get(self.run.plan.items.get(number).parent)?;
+        self.run.open_slot(&dir, number)
+    }
+}
+
+impl Run<'_> {
+    /// Completes the new `file` in one step: `write` gives it its contents. Removes it if that fails.
+    pub fn fill_new<T>(
+        &self,
+        dir: &TargetDir,
+        number: u32,
+        file: &File,
+        write: impl FnOnce() -> SysResult<T>,
+    ) -> SysResult<T> {
+        let name = self.plan.items.name(number);
+        let confirm = |written| {
+            if dir.handle().habits().reports_errors_late() {
+                habits::sync_file(file).map_err(|error| dir.handle().error("write", name, error))?;
+            }
+            Ok(written)
+        };
+        let written = write().and_then(confirm);
+        if written.is_err() {
+            self.warn_all(dir.unlink(name).err().into_iter().collect());
+        } else {
+            let wanted = self.wanted(number, true);
+            self.note_metadata(number, &dir.set_file_attributes(name, file, &wanted.attributes()));
+            self.check_mode(dir, number, file);
+        }
+        written
+    }
+
+    /// Opens the file of a slot, or creates it.
+    pub fn open_slot(&self, dir: &TargetDir, number: u32) -> SysResult<Arc<File>> {
+        let items = &self.plan.items;
+        let slot = {
+            let mut slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+            if slots.len() > OPEN_FILES_MAX.min(self.open_files_max / 4) {
+                close_idle(&slots);
+            }
+            Arc::clone(slots.entry(number).or_default())
+        };
+        let mut slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(error) = slot.lost.take() {
+            // Other threads must not finish the file meanwhile.
+            let error = SysError::new("write", self.path(number), error);
+            self.fail(number, &error);
+            return Err(error);
+        }
+        if let Some(file) = &slot.file {
+            return Ok(Arc::clone(file));
+        }
+        slot.needs_sync = needs_sync(dir, slot.way);
+        let beside = name_beside(&items.path(number));
+        let name = if slot.way == WriteMode::Beside { beside.as_slice() } else { items.name(number) };
+        let file = if slot.begun || slot.way == WriteMode::InPlace {
+            let file = match dir.open_existing_for_update(name) {
+                Err(error) if error.is_denied() && dir.clear_forbidding_flags(name) => {
+                    dir.open_existing_for_update(name)?.0
+                }
+                opened => opened?.0,
+            };
+            if slot.way == WriteMode::InPlace && !slot.begun {
+                if self.is_dense(number) {
+                    content::reserve(&file, self.plan.items.get(number).size)
+                        .map_err(|error| SysError::new("reserve space for", self.path(number), error))?;
+                }
+                dir.close_to_others(name, &file, &self.wanted(number, false).attributes())?;
+            }
+            file
+        } else {
+            if slot.way == WriteMode::Beside {
+                dir.unlink(name)?;
+            }
+            let file = dir.create_file(name)?;
+            // Set before `prepare`, so that a failure cannot leave a full-length file without contents
+            // behind.
+            slot.begun = true;
+            self.prepare(&file, number)
+                .map_err(|error| SysError::new("reserve space for", self.path(number), error))?;
+            file
+        };
+        slot.begun = true;
+        let file = Arc::new(file);
+        slot.file = Some(Arc::clone(&file));
+        Ok(file)
+    }
+
+    fn is_dense(&self, number: u32) -> bool {
+        self.plan.items.holes(number).is_empty() && !self.options.sparse
+    }
+
+    fn prepare(&self, file: &File, number: u32) -> io::Result<()> {
+        let size = self.plan.items.get(number).size;
+        content::set_len(file, size)?;
+        if self.is_dense(number) && size >= PREALLOCATE_MIN_BYTES {
+            content::expect_room(file, size)?;
+        }
+        Ok(())
+    }
+
+    pub fn slot_way(&self, number: u32) -> WriteMode {
+        let slots = self.slots.lock().unwrap_or_else(PoisonError::into_inner);
+        slots
+            .get(&number)
+            .map_or(WriteMode::New, |slot| slot.lock().unwrap_or_else(PoisonError::into_inner).way)
+    }
+
+    /// Sets the metadata of a file written in several steps, and renames it if necessary.
+    pub fn finish_file(&self, dir: &TargetDir, number: u32) -> SysResult<()> {
+        let items = &self.plan.items;
+        let file = self.open_slot(dir, number)?;
+        let way = self.slot_way(number);
+        if needs_sync(dir, way) {
+            habits::sync_file(&file).map_err(|error| SysError::new("write", self.path(number), error))?;
+        }
+        let wanted = self.wanted(number, way != WriteMode::InPlace);
+        let beside = name_beside(&items.path(number));
+        let name = if way == WriteMode::Beside { beside.as_slice() } else { items.name(number) };
+        let mut failed = dir.set_file_attributes(name, &file, &wanted.attributes());
+        if way == WriteMode::Beside {
+            let (name, wanted) = (items.name(number), self.wanted(number, false));
+            dir.clear_forbidding_flags(name);
+            if let Some(mounted) = dir.put_in_place(&beside, &file, name, &wanted.attributes())? {
+                failed = dir.set_file_attributes(name, &mounted, &wanted.attributes());
+            }
+        }
+        self.note_metadata(number, &failed);
+        self.slots.lock().unwrap_or_else(PoisonError::into_inner).remove(&number);
+        Ok(())
+    }
+
+    /// Ensures that an incomplete file does not keep its name: a new file is removed, and a partly updated
+    /// file is renamed.
+    pub fn give_up(&self, dir: &TargetDir, number: u32) {
+        let items = &self.plan.items;
+        let Some(slot) = self.slots.lock().unwrap_or_else(PoisonError::into_inner).remove(&number) else {
+            return;
+        };
+        let slot = slot.lock().unwrap_or_else(PoisonError::into_inner);
+        if !slot.begun {
+            return;
+        }
+        let way = slot.way;
+        let path = items.path(number);
+        let done = match way {
+            WriteMode::New => dir.unlink(items.name(number)),
+            WriteMode::Beside => dir.unlink(&name_beside(&path)),
+            WriteMode::InPlace => {
+                let incomplete = name_incomplete(&path);
+                let renamed = dir.rename(items.name(number), dir, &incomplete, true);
+                let fate = match renamed {
+                    Ok(()) => format!("is now called {}", show_path(&incomplete)),
+                    Err(_) => "its old contents are gone".to_owned(),
+                };
+                self.note(format!("{} was only updated in part, and {fate}", show_path(&self.path(number))));
+                renamed
+            }
+        };
+        if let Err(error) = done {
+            self.warn(&error);
+        }
+    }
+
+    /// Removes the incomplete files of a restore that ends early.
+    pub fn give_up_all(&self) {
+        let open: Vec<u32> =
+            self.slots.lock().unwrap_or_else(PoisonError::into_inner).keys().copied().collect();
+        let mut dirs = self.dirs();
+        for number in open.into_iter().filter(|number| self.slot_way(*number) != WriteMode::InPlace) {
+            if let Ok(dir) = dirs.get(self.plan.items.get(number).parent) {
+                self.give_up(&dir, number);
+            }
+        }
+    }
+}
+
+/// Why a group of pieces was not written.
+enum WriteFailure {
+    /// A system call failed.
+    System(SysError),
+    Damage(String),
+    /// The file had already failed.
+    Before,
+}
+
+impl From<SysError> for WriteFailure {
+    fn from(error: SysError) -> Self {
+        WriteFailure::System(error)
+    }
+}
+
+fn same_item(placements: &[Placement], one: u32, two: u32) -> bool {
+    placements[one as usize].item == placements[two as usize].item
+}
+
+/// Whether only syncing a file in `dir` shows that it was written. One that is updated in place may be
+/// mounted from another file system.
+fn needs_sync(dir: &TargetDir, way: WriteMode) -> bool {
+    way == WriteMode::InPlace || dir.handle().habits().reports_errors_late()
+}
+
+/// Closes files that no thread is writing to.
+fn close_idle(slots: &HashMap<u32, Arc<Mutex<Slot>>>) {
+    for slot in slots.values() {
+        if let Ok(mut slot) = slot.try_lock()
+            && let Some(file) = slot.file.take_if(|file| Arc::strong_count(file) == 1)
+            && slot.needs_sync
+        {
+            slot.lost = habits::sync_file(&file).err();
+        }
+    }
+}
+
+/// The bytes of a group; pieces that are adjacent in both the block and the file are joined.
+fn pieces<'b>(
+    placements: &'b [Placement],
+    group: &'b [u32],
+    block: &'b [u8],
+) -> impl Iterator<Item = (u64, &'b [u8])> {
+    let follows = |one: &u32, two: &u32| {
+        let (one, two) = (&placements[*one as usize], &placements[*two as usize]);
+        one.offset.checked_add(one.len) == Some(two.offset)
+            && one.content_at.checked_add(u64::from(one.len)) == Some(two.content_at)
+    };
+    group.chunk_by(follows).map(move |run| {
+        let (first, last) = (&placements[run[0] as usize], &placements[run[run.len() - 1] as usize]);
+        // In bounds: each piece has been sliced and verified.
+        (first.content_at, &block[first.offset as usize..(last.offset + last.len) as usize])
+    })
+}
+
+/// Maps `len` content bytes at `content_at` to (offset, length) ranges in the file, skipping `holes`.
+pub fn segments(holes: &[Hole], content_at: u64, len: u64) -> impl Iterator<Item = (u64, u64)> {
+    let mut at = content_at;
+    let end = content_at.saturating_add(len);
+    std::iter::from_fn(move || {
+        if at >= end {
+            return None;
+        }
+        let before = holes.partition_point(|hole| hole.content_at <= at);
+        let shift = match before.checked_sub(1) {
+            Some(last) => holes[last].offset + holes[last].len - holes[last].content_at,
+            None => 0,
+        };
+        let stop = holes.get(before).map_or(end, |hole| hole.content_at.min(end));
+        let segment = (at.saturating_add(shift), stop - at);
+        at = stop;
+        Some(segment)
+    })
+}
+
+fn write_content(
+    file: &File,
+    holes: &[Hole],
+    content_at: u64,
+    bytes: &[u8],
+    skip_zeros: bool,
+) -> io::Result<()> {
+    let mut left = bytes;
+    for (offset, len) in segments(holes, content_at, bytes.len() as u64) {
+        let (now, after) = left.split_at(len as usize);
+        left = after;
+        if skip_zeros { write_nonzero(file, now, offset)? } else { content::write_all_at(file, now, offset)? }
+    }
+    Ok(())
+}
+
+/// Writes everything but long runs of zeros, which remain holes.
+fn write_nonzero(file: &File, bytes: &[u8], offset: u64) -> io::Result<()> {
+    let mut start = 0;
+    let mut at = 0;
+    while at < bytes.len() {
+        let end = bytes.len().min(at + ZERO_RUN_BYTES);
+        let is_zero = end - at == ZERO_RUN_BYTES && bytes[at..end].iter().all(|byte| *byte == 0);
+        if is_zero {
+            if start < at {
+                content::write_all_at(file, &bytes[start..at], offset + start as u64)?;
+            }
+            start = end;
+        }
+        at = end;
+    }
+    if start < bytes.len() {
+        content::write_all_at(file, &bytes[start..], offset + start as u64)?;
+    }
+    Ok(())
+}

@@ -1,0 +1,99 @@
+//! A per-worker cache of open directories at the target.
+//!
+//! A block holds neighbouring files, so the next file's directory is usually a recently used one. No symbolic
+//! links are followed here: `access` has already opened the directories behind links.
+
+use std::collections::HashMap;
+
+use crate::restore::plan::items::{Items, ROOT};
+use crate::sys::error::{SysError, SysResult};
+use crate::sys::target::{Target, TargetDir};
+
+/// Maximum directories that one worker keeps open.
+const OPEN_MAX: usize = 24;
+
+/// One worker's open directories.
+#[derive(Debug)]
+pub struct Dirs<'a> {
+    target: &'a Target,
+    items: &'a Items,
+    ways: &'a LinkedDirs,
+    open_max: usize,
+    /// The most recently used is last.
+    open: Vec<(u32, TargetDir)>,
+}
+
+impl<'a> Dirs<'a> {
+    /// An empty cache for up to `open_max` directories.
+    pub fn new(target: &'a Target, items: &'a Items, ways: &'a LinkedDirs, open_max: usize) -> Self {
+        let open_max = open_max.clamp(2, OPEN_MAX);
+        Self { target, items, ways, open_max, open: Vec::with_capacity(open_max) }
+    }
+
+    /// Opens the directory of item `dir`, which must exist.
+    pub fn get(&mut self, dir: u32) -> SysResult<TargetDir> {
+        if dir == ROOT {
+            return Ok(self.target.root().clone());
+        }
+        if let Some(dir) = self.ways.get(&dir) {
+            return Ok(dir.clone());
+        }
+        if let Some(at) = self.open.iter().rposition(|(known, _)| *known == dir) {
+            if at + 1 == self.open.len() {
+                return Ok(self.open[at].1.clone());
+            }
+            let entry = self.open.remove(at);
+            let handle = entry.1.clone();
+            self.open.push(entry);
+            return Ok(handle);
+        }
+        let parent = self.items.get(dir).parent;
+        let above = match parent {
+            ROOT => Some(self.target.root()),
+            _ => self.open.iter().find(|(known, _)| *known == parent).map(|(_, handle)| handle),
+        };
+        let handle = match above {
+            Some(above) => above.open_dir(self.items.name(dir))?,
+            None => self.reach(dir)?,
+        };
+        self.put(dir, handle.clone());
+        Ok(handle)
+    }
+
+    /// Opens a directory, starting from its nearest ancestor behind a link, or else from the target's root.
+    fn reach(&self, dir: u32) -> SysResult<TargetDir> {
+        if self.ways.is_empty() {
+            return self.target.dir(&self.items.names(dir));
+        }
+        let (mut names, mut at) = (Vec::new(), dir);
+        while at != ROOT && !self.ways.contains_key(&at) {
+            names.push(self.items.name(at));
+            at = self.items.get(at).parent;
+        }
+        names.reverse();
+        self.ways.get(&at).unwrap_or_else(|| self.target.root()).open_below(&names)
+    }
+
+    /// Adds the directory `dir`, which the caller has just created.
+    pub fn put(&mut self, dir: u32, handle: TargetDir) {
+        if self.open.len() >= self.open_max {
+            self.open.remove(0);
+        }
+        self.open.push((dir, handle));
+    }
+}
+
+/// Open handles, by item, for planned directories that are symbolic links at the target.
+pub type LinkedDirs = HashMap<u32, TargetDir>;
+
+/// Opens the directories that are reached through symbolic links; also returns the failures.
+pub fn open_ways(target: &Target, items: &Items) -> (LinkedDirs, Vec<(u32, SysError)>) {
+    let (mut ways, mut failed) = (LinkedDirs::new(), Vec::new());
+    for number in (0..items.len()).filter(|number| items.get(*number).by_link) {
+        match target.on_the_way(&items.names(number)) {
+            Ok(dir) => drop(ways.insert(number, dir)),
+            Err(error) => failed.push((number, error)),
+        }
+    }
+    (ways, failed)
+}

@@ -1,0 +1,57 @@
+//! Replaces a damaged block: from another copy of its pack, or from other packs that hold the same chunks.
+
+use std::collections::{HashMap, HashSet};
+
+use crate::compress::Decompressor;
+use crate::restore::execute::run::Run;
+use crate::restore::plan::schedule::{Job, Schedule};
+
+impl Run<'_> {
+    /// True if every needed chunk of a block matches its id.
+    pub fn is_right(&self, schedule: &Schedule, job: &Job, block: &[u8]) -> bool {
+        let placements = self.plan.items.placements();
+        let mut known = HashMap::new();
+        schedule.order[job.order.clone()].iter().all(|number| {
+            let wanted = &placements[*number as usize];
+            let start = wanted.offset as usize;
+            let id = known.entry((wanted.offset, wanted.len)).or_insert_with(|| {
+                block.get(start..start + wanted.len as usize).map(|chunk| self.source.chunk_id(chunk))
+            });
+            *id == Some(wanted.id)
+        })
+    }
+
+    /// Finds a better copy of the block, with as many of the needed chunks as possible.
+    pub fn better_block(&self, schedule: &Schedule, job: &Job) -> Option<Vec<u8>> {
+        let block = &self.plan.blocks[job.block as usize];
+        let decode = |frame: &[u8]| {
+            let mut plain = Vec::new();
+            let mut decompressor = Decompressor::new().ok()?;
+            decompressor.decompress_into(frame, block.raw_len as usize, &mut plain).ok()?;
+            self.is_right(schedule, job, &plain).then_some(plain)
+        };
+        let plain = u64::from(block.offset)..block.end();
+        let pack = &self.plan.packs[block.pack as usize];
+        let copied = self.source.another_copy(pack, plain, &|frame| decode(frame).is_some());
+        copied
+            .and_then(|frame| decode(&frame))
+            .or_else(|| self.gathered(schedule, job, block.raw_len as usize))
+    }
+
+    fn gathered(&self, schedule: &Schedule, job: &Job, raw_len: usize) -> Option<Vec<u8>> {
+        let placements = self.plan.items.placements();
+        let mut block = vec![0; raw_len];
+        let mut filled = HashSet::new();
+        for number in &schedule.order[job.order.clone()] {
+            let wanted = &placements[*number as usize];
+            if filled.contains(&wanted.offset) {
+                continue;
+            }
+            // A chunk that cannot be found stays zeroed, and is reported when its file is written.
+            let Some(chunk) = self.source.chunk(&wanted.id) else { continue };
+            block.get_mut(wanted.offset as usize..)?.get_mut(..chunk.len())?.copy_from_slice(&chunk);
+            filled.insert(wanted.offset);
+        }
+        (!filled.is_empty()).then_some(block)
+    }
+}

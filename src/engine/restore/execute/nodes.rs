@@ -1,0 +1,266 @@
+//! Creates and deletes everything that needs no fetching: directories, links, pipes, devices, empty files.
+
+use std::io;
+use std::sync::PoisonError;
+use std::sync::atomic::Ordering;
+
+use crate::base::error_kind::chain;
+use crate::repo::tree::EntryKind;
+use crate::restore::execute::dirs::Dirs;
+use crate::restore::execute::run::Run;
+use crate::restore::plan::items::{Action, ROOT};
+use crate::restore::summary::Failure;
+use crate::sys::error::{SysError, SysResult, show_path};
+use crate::sys::parallel;
+use crate::sys::stat::FileKind;
+use crate::sys::target::{Special, TargetDir, content};
+
+/// Entries that a worker takes at once.
+const STEP: usize = 128;
+
+impl Run<'_> {
+    /// Removes entries that the snapshot does not have.
+    pub fn delete(&self) {
+        let mut dirs = self.dirs();
+        for deletion in &self.plan.deletions {
+            if self.stopped() {
+                return;
+            }
+            let removed = dirs.get(deletion.parent).and_then(|dir| {
+                if deletion.below.is_empty() {
+                    return dir.remove_tree(&deletion.name);
+                }
+                let below: Vec<&[u8]> = deletion.below.iter().map(Vec::as_slice).collect();
+                dir.open_below(&below)?.remove_tree(&deletion.name)
+            });
+            match removed {
+                Ok(()) => drop(self.counters.deleted.fetch_add(1, Ordering::Relaxed)),
+                // The directory contains a mount point, which is left in place.
+                Err(error) if error.io_kind() == io::ErrorKind::ResourceBusy => self.warn(&error),
+                Err(error) => {
+                    let path = show_path(&deletion.path(&self.plan.items));
+                    let why = format!("it is not in the snapshot, but cannot be deleted: {}", chain(&error));
+                    let mut undeleted = self.undeleted.lock().unwrap_or_else(PoisonError::into_inner);
+                    undeleted.push(Failure { path, why, damage: false });
+                }
+            }
+        }
+    }
+
+    /// Creates the directories, and removes entries of another kind that are in the way.
+    pub fn make_dirs(&self) {
+        let items = &self.plan.items;
+        let mut dirs = self.dirs();
+        for number in 0..items.len() {
+            let item = items.get(number);
+            let is_dir = item.kind == EntryKind::Dir;
+            let acts = matches!(item.action, Action::Create | Action::Update);
+            if !acts || !(is_dir || item.replaces) {
+                continue;
+            }
+            if self.stopped() {
+                return;
+            }
+            let made = dirs.get(item.parent).and_then(|parent| {
+                if item.replaces {
+                    self.clear_way(&parent, items.name(number))?;
+                }
+                if is_dir {
+                    dirs.put(number, self.make_dir(&parent, number)?);
+                }
+                Ok(())
+            });
+            match made {
+                Ok(()) if is_dir => drop(self.counters.dirs.fetch_add(1, Ordering::Relaxed)),
+                Ok(()) => {}
+                Err(error) => self.fail(number, &error),
+            }
+        }
+    }
+
+    fn make_dir(&self, parent: &TargetDir, number: u32) -> SysResult<TargetDir> {
+        let items = &self.plan.items;
+        let (item, name) = (items.get(number), items.name(number));
+        // The plan was made without access to this directory.
+        let is_unknown = item.action == Action::Update;
+        if is_unknown && parent.look(name)?.is_some_and(|stat| stat.kind != FileKind::Dir) {
+            self.clear_way(parent, name)?;
+        }
+        let (dir, is_new) = parent.ensure_dir(name)?;
+        if !is_new && item.action == Action::Create && !item.replaces {
+            let why = "a directory of this name already exists: the target ignores case, or another \
+                program has just created it";
+            self.note_incomplete(number, why.into());
+        }
+        if is_new && (item.parent == ROOT || items.get(item.parent).action != Action::Create) {
+            dir.drop_default_acl()?;
+        }
+        Ok(dir)
+    }
+
+    /// Removes `name`. A non-empty directory is removed only with `--delete`.
+    fn clear_way(&self, dir: &TargetDir, name: &[u8]) -> SysResult<()> {
+        let Some(stat) = dir.look(name)? else { return Ok(()) };
+        let remove = || match (stat.kind, self.options.delete) {
+            (FileKind::Dir, true) => dir.remove_tree(name),
+            (FileKind::Dir, false) => dir.remove_dir(name),
+            _ => dir.unlink(name),
+        };
+        match remove() {
+            Err(error) if error.is_denied() && dir.clear_forbidding_flags(name) => remove(),
+            result => result,
+        }
+    }
+
+    /// Creates links, pipes, sockets, devices and empty files, and sets the metadata of entries that are
+    /// otherwise up to date.
+    pub fn make_nodes(&self) {
+        let items = &self.plan.items;
+        let start = || self.dirs();
+        parallel::for_each(self.workers, items.len() as usize, STEP, start, |dirs, number| {
+            let number = number as u32;
+            let item = items.get(number);
+            let is_link = items.extra(number).is_some_and(|extra| extra.link_to.is_some());
+            if item.kind == EntryKind::Dir || is_link {
+                return !self.stopped();
+            }
+            let acts = match (item.kind, item.action) {
+                (EntryKind::File, Action::Create) => item.chunk_count == 0,
+                (EntryKind::File, Action::Update) => false,
+                (_, Action::Create | Action::Update) | (_, Action::Metadata) => true,
+                _ => false,
+            };
+            if acts && !self.has_failed(number) {
+                let made = dirs.get(item.parent).and_then(|dir| self.make_node(&dir, number));
+                self.note_node(number, made);
+            }
+            !self.stopped()
+        });
+    }
+
+    fn note_node(&self, number: u32, made: SysResult<()>) {
+        let item = self.plan.items.get(number);
+        match made {
+            Err(error) => self.fail(number, &error),
+            Ok(()) if item.action == Action::Metadata => {}
+            Ok(()) if item.kind == EntryKind::File => self.finished_file(number),
+            Ok(()) => drop(self.counters.others.fetch_add(1, Ordering::Relaxed)),
+        }
+    }
+
+    fn make_node(&self, dir: &TargetDir, number: u32) -> SysResult<()> {
+        let items = &self.plan.items;
+        let (item, extra, name) = (items.get(number), items.extra(number), items.name(number));
+        let is_new = item.action != Action::Metadata;
+        let wanted = self.wanted(number, is_new);
+        if !is_new {
+            self.note_metadata(number, &dir.set_child_attributes(name, &wanted.attributes()));
+            return Ok(());
+        }
+        if item.action == Action::Update {
+            self.clear_way(dir, name)?;
+        }
+        let device = extra.and_then(|extra| extra.device).unwrap_or_default();
+        match item.kind {
+            EntryKind::File => {
+                let file = dir.create_file(name)?;
+                let named = |error| SysError::new("set the length of", self.path(number), error);
+                let lengthen = || if item.size > 0 { content::set_len(&file, item.size) } else { Ok(()) };
+                return self.fill_new(dir, number, &file, || lengthen().map_err(named));
+            }
+            EntryKind::Symlink => {
+                dir.make_symlink(name, extra.and_then(|extra| extra.target.as_deref()).unwrap_or_default())?;
+            }
+            EntryKind::Fifo => dir.make_special(name, Special::Fifo)?,
+            EntryKind::Socket => dir.make_special(name, Special::Socket)?,
+            EntryKind::CharDev => dir.make_special(name, Special::CharDev(device.0, device.1))?,
+            EntryKind::BlockDev => dir.make_special(name, Special::BlockDev(device.0, device.1))?,
+            EntryKind::Dir => {}
+        }
+        self.note_metadata(number, &dir.set_child_attributes(name, &wanted.attributes()));
+        Ok(())
+    }
+
+    /// Creates hard links, once the files exist.
+    pub fn make_links(&self) {
+        let items = &self.plan.items;
+        let mut dirs = self.dirs();
+        for number in 0..items.len() {
+            let Some(first) = items.extra(number).and_then(|extra| extra.link_to) else { continue };
+            let item = items.get(number);
+            if !matches!(item.action, Action::Create | Action::Update | Action::Metadata) {
+                continue;
+            }
+            if self.stopped() {
+                return;
+            }
+            if self.has_failed(first) || matches!(items.get(first).action, Action::Lost | Action::Refuse) {
+                let damage = items.get(first).action == Action::Lost || self.is_damage(first);
+                self.fail_text(number, "the file that it is a hard link to was not restored".into(), damage);
+                continue;
+            }
+            match self.make_link(&mut dirs, number, first) {
+                Ok(true) => drop(self.counters.others.fetch_add(1, Ordering::Relaxed)),
+                Ok(false) => drop(self.counters.unchanged.fetch_add(1, Ordering::Relaxed)),
+                Err(error) => self.fail(number, &error),
+            }
+        }
+    }
+
+    /// Returns true if the link had to be created.
+    fn make_link(&self, dirs: &mut Dirs<'_>, number: u32, first: u32) -> SysResult<bool> {
+        let items = &self.plan.items;
+        let from = dirs.get(items.get(first).parent)?;
+        let dir = dirs.get(items.get(number).parent)?;
+        let (name, first_name) = (items.name(number), items.name(first));
+        // Whatever has the name of a new link was made by this restore, under another spelling.
+        let is_new = items.get(number).action == Action::Create;
+        if !is_new && let Some(present) = dir.look(name)? {
+            // FUSE may give different files one inode number.
+            if present.nlink > 1 && from.look(first_name)?.is_some_and(|stat| stat.is_same_file(&present)) {
+                return Ok(false);
+            }
+            self.clear_way(&dir, name)?;
+        }
+        let linked = match dir.make_link(name, &from, first_name) {
+            Err(error) if error.is_denied() && from.clear_forbidding_flags(first_name) => {
+                dir.make_link(name, &from, first_name)
+            }
+            linked => linked,
+        };
+        match linked {
+            // Fall back to a copy if the names are now on different file systems, or the file system lacks
+            // hard links or allows too few per file.
+            Err(error) if lacks_links(error.io_kind()) => {
+                self.copy_file(&dir, number, &from, first)?;
+                if error.io_kind() != io::ErrorKind::CrossesDevices {
+                    self.note_incomplete(
+                        number,
+                        format!("restored as a separate file, not a hard link: {}", error.source),
+                    );
+                }
+            }
+            linked => linked?,
+        }
+        Ok(true)
+    }
+
+    fn copy_file(&self, dir: &TargetDir, number: u32, from: &TargetDir, first: u32) -> SysResult<()> {
+        let items = &self.plan.items;
+        let name = items.name(number);
+        if items.get(number).kind != EntryKind::File {
+            return self.make_node(dir, number);
+        }
+        let (mut contents, _) = from.handle().open_regular_child(items.name(first))?;
+        let file = dir.create_file(name)?;
+        let named = |error| SysError::new("write", self.path(number), error);
+        self.fill_new(dir, number, &file, || io::copy(&mut contents, &mut &file).map(drop).map_err(named))
+    }
+}
+
+/// True if a copy may work where a hard link failed: the link crosses file systems, is unsupported, or
+/// exceeds the link limit.
+fn lacks_links(kind: io::ErrorKind) -> bool {
+    use io::ErrorKind::{CrossesDevices, PermissionDenied, TooManyLinks, Unsupported};
+    matches!(kind, CrossesDevices | PermissionDenied | TooManyLinks | Unsupported)
+}

@@ -1,0 +1,296 @@
+//! The state that the steps of a restore share: the plan, the open target, progress and failures.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fs::File;
+use std::io;
+use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+use crate::base::error_kind::chain;
+use crate::base::monitor::{Event, Interrupt, Monitor};
+use crate::restore::earlier::journal::{Journal, path_hash};
+use crate::restore::error::RestoreError;
+use crate::restore::execute::dirs::{Dirs, LinkedDirs, open_ways};
+use crate::restore::options::RestoreOptions;
+use crate::restore::plan::RestorePlan;
+use crate::restore::plan::items::Action;
+use crate::restore::plan::owners::{Ids, Resolver};
+use crate::restore::source::Source;
+use crate::restore::summary::{Failure, at_target};
+use crate::sys::error::SysError;
+use crate::sys::target::{OpenedUp, Target};
+use crate::sys::{parallel, process};
+
+/// Maximum warnings kept; the rest are only counted.
+pub(in crate::restore) const WARNINGS_MAX: usize = 1000;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum WriteMode {
+    /// Under its own name, if the file did not exist.
+    #[default]
+    New,
+    /// Under a temporary name, and renamed when complete.
+    Beside,
+    /// Into the existing file.
+    InPlace,
+}
+
+/// The state of a file that is written in several steps.
+#[derive(Debug, Default)]
+pub struct Slot {
+    pub way: WriteMode,
+    /// The open file, unless too many are open.
+    pub file: Option<Arc<File>>,
+    /// True once the file was created or written to.
+    pub begun: bool,
+    /// True if only syncing the file shows whether it was written.
+    pub needs_sync: bool,
+    /// The error of a file that had to be closed in between.
+    pub lost: Option<io::Error>,
+}
+
+pub type Slots = Mutex<HashMap<u32, Arc<Mutex<Slot>>>>;
+
+/// Why each entry is incomplete; the reason is empty for entries beyond `NAMED_MAX`.
+pub type Reasons = BTreeMap<u32, String>;
+
+#[derive(Debug, Default)]
+pub struct Counters {
+    pub(in crate::restore) files: AtomicU64,
+    pub dirs: AtomicU64,
+    /// Links and special files created.
+    pub others: AtomicU64,
+    /// Entries that already matched the snapshot.
+    pub unchanged: AtomicU64,
+    pub deleted: AtomicU64,
+    pub(in crate::restore) written: AtomicU64,
+    pub(in crate::restore) fetched: AtomicU64,
+    pub(in crate::restore) requests: AtomicU64,
+    /// Bytes reused from existing files.
+    pub reused: AtomicU64,
+}
+
+impl Counters {
+    pub fn fetched(&self, bytes: u64) {
+        self.fetched.fetch_add(bytes, Ordering::Relaxed);
+        self.requests.fetch_add(1, Ordering::Relaxed);
+    }
+}
+
+/// The state that all steps share.
+pub struct Run<'a> {
+    pub source: &'a dyn Source,
+    pub plan: &'a RestorePlan,
+    /// The options that the plan was made with.
+    pub options: &'a RestoreOptions,
+    /// User and group on this machine, by owner number.
+    pub ids: Arc<[Ids]>,
+    /// Resolves owners that are not in the plan.
+    pub resolver: Resolver,
+    /// The default user and group of new files; `None` if files may inherit a directory's group.
+    pub own: Option<(u32, u32)>,
+    pub workers: usize,
+    /// The journal, which lists the finished files.
+    pub journal: Journal,
+    /// Files being written in several steps.
+    pub slots: Slots,
+    /// Number of placements still to be written, by item.
+    pub remaining: Vec<AtomicU32>,
+    pub counters: Counters,
+    pub target: Target,
+    /// Directories reached through symbolic links.
+    pub ways: LinkedDirs,
+    /// This process's limit on open files.
+    pub open_files_max: usize,
+    /// Ancestor directories that were temporarily made writable.
+    pub opened: Mutex<Vec<OpenedUp>>,
+    /// Marks existing files that were compared and already match, so they need no verification.
+    pub right: Vec<AtomicBool>,
+    /// Entries that lack some of their metadata.
+    pub incomplete: Mutex<Reasons>,
+    /// True once the user knows that the target drops permissions.
+    pub told_of_modes: AtomicBool,
+    /// Strays that could not be deleted.
+    pub undeleted: Mutex<Vec<Failure>>,
+    pub(in crate::restore) monitor: &'a dyn Monitor,
+    interrupt: &'a Interrupt,
+    halted: AtomicBool,
+    why_halted: Mutex<Option<RestoreError>>,
+    failed: Vec<AtomicBool>,
+    pub(in crate::restore) failures: Mutex<BTreeMap<u32, (String, bool)>>,
+    pub(in crate::restore) warnings: Mutex<(Vec<String>, u64)>,
+}
+
+impl<'a> Run<'a> {
+    pub(in crate::restore) fn begin(
+        source: &'a dyn Source,
+        plan: &'a RestorePlan,
+        options: &'a RestoreOptions,
+        monitor: &'a dyn Monitor,
+        interrupt: &'a Interrupt,
+    ) -> Result<Self, RestoreError> {
+        let open_files_max = process::raise_open_files_limit();
+        let target = Target::create(&options.target).map_err(RestoreError::Target)?;
+        // A newly created target may inherit its group from a parent that the plan has not seen.
+        let top = target.root().handle().stat().map_err(RestoreError::Target)?;
+        let has_own_group = top.mode12 & 0o2000 == 0 && top.gid == process::own_ids().1;
+        let own = (has_own_group && !plan.inherits_group).then(process::own_ids);
+        let items = &plan.items;
+        let kept = (0..items.len())
+            .filter(|number| items.get(*number).action == Action::Kept)
+            .map(|number| path_hash(&items.path(number)));
+        let journal = Journal::open(&plan.journal, plan.resumes, plan.makes_target, kept)?;
+        let resolver = Resolver::new(&options.owners);
+        let (ways, unreachable) = open_ways(&target, items);
+        let run = Self {
+            source,
+            plan,
+            options,
+            ids: resolver.resolve_all(items.owners()),
+            resolver,
+            own,
+            workers: parallel::workers(options.workers),
+            journal,
+            slots: Slots::default(),
+            remaining: items.list().iter().map(|item| AtomicU32::new(item.chunk_count)).collect(),
+            counters: Counters::default(),
+            target,
+            ways,
+            open_files_max: usize::try_from(open_files_max).unwrap_or(usize::MAX),
+            opened: Mutex::default(),
+            right: items.list().iter().map(|_| AtomicBool::new(false)).collect(),
+            incomplete: Mutex::default(),
+            told_of_modes: AtomicBool::new(false),
+            undeleted: Mutex::default(),
+            monitor,
+            interrupt,
+            halted: AtomicBool::new(false),
+            why_halted: Mutex::default(),
+            failed: items.list().iter().map(|_| AtomicBool::new(false)).collect(),
+            failures: Mutex::default(),
+            warnings: Mutex::new((plan.warnings().to_vec(), plan.warnings().len() as u64)),
+        };
+        for number in (0..items.len()).filter(|number| items.get(*number).action == Action::Lost) {
+            let why = items.extra(number).and_then(|extra| extra.reason.clone()).unwrap_or_default();
+            run.fail_text(number, why, true);
+        }
+        unreachable.iter().for_each(|(number, error)| run.fail(*number, error));
+        plan.warnings().iter().for_each(|warning| monitor.event(Event::Warning(warning)));
+        run.close_new_target();
+        Ok(run)
+    }
+
+    pub fn dirs(&self) -> Dirs<'_> {
+        Dirs::new(&self.target, &self.plan.items, &self.ways, self.open_files_max / (8 * self.workers))
+    }
+
+    /// True if all work must stop.
+    pub fn stopped(&self) -> bool {
+        if self.halted.load(Ordering::Relaxed) {
+            return true;
+        }
+        if self.interrupt.is_set() {
+            self.stop(RestoreError::Interrupted);
+            return true;
+        }
+        false
+    }
+
+    /// Stops all work. Only the first error is reported.
+    pub fn stop(&self, error: RestoreError) {
+        let mut why = self.why_halted.lock().unwrap_or_else(PoisonError::into_inner);
+        why.get_or_insert(error);
+        self.halted.store(true, Ordering::Relaxed);
+    }
+
+    /// Returns the error that stopped the restore, if any.
+    pub fn check_stopped(&self) -> Result<(), RestoreError> {
+        if !self.stopped() {
+            return Ok(());
+        }
+        let mut why = self.why_halted.lock().unwrap_or_else(PoisonError::into_inner);
+        Err(why.take().unwrap_or(RestoreError::Interrupted))
+    }
+
+    /// Marks an entry as failed after a system error; a full disk aborts the whole restore.
+    pub fn fail(&self, number: u32, error: &SysError) {
+        if matches!(error.io_kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded) {
+            let source = io::Error::from(error.io_kind());
+            self.stop(RestoreError::Full(SysError::new(error.op, error.path.clone(), source)));
+        }
+        self.fail_text(number, chain(error), false);
+    }
+
+    /// Marks an entry as failed, keeping the first reason. `damage` is true if the repository is at fault.
+    pub fn fail_text(&self, number: u32, why: String, damage: bool) {
+        self.failed[number as usize].store(true, Ordering::Release);
+        let mut failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
+        failures.entry(number).or_insert((why, damage));
+    }
+
+    pub fn has_failed(&self, number: u32) -> bool {
+        self.failed[number as usize].load(Ordering::Acquire)
+    }
+
+    /// True if the entry failed because the repository is damaged.
+    pub fn is_damage(&self, number: u32) -> bool {
+        let failures = self.failures.lock().unwrap_or_else(PoisonError::into_inner);
+        failures.get(&number).is_some_and(|(_, damage)| *damage)
+    }
+
+    /// Adds a warning about an error that does not affect file contents.
+    pub fn warn(&self, error: &SysError) {
+        self.note(chain(error));
+    }
+
+    /// Adds a free-text warning.
+    pub fn note(&self, text: String) {
+        self.monitor.event(Event::Warning(&text));
+        let mut warnings = self.warnings.lock().unwrap_or_else(PoisonError::into_inner);
+        warnings.1 += 1;
+        if warnings.0.len() < WARNINGS_MAX {
+            warnings.0.push(text);
+        }
+    }
+
+    pub fn warn_all(&self, errors: Vec<SysError>) {
+        errors.iter().for_each(|error| self.warn(error));
+    }
+
+    /// The whole path of an entry, for messages.
+    pub fn path(&self, number: u32) -> Vec<u8> {
+        at_target(&self.plan.target, &self.plan.items.path(number))
+    }
+
+    /// True if the plan updates an existing entry.
+    pub fn updates(&self, number: u32) -> bool {
+        self.plan.items.get(number).action == Action::Update
+    }
+
+    /// Counts and reports written files and bytes.
+    pub fn advance(&self, files: u64, bytes: u64) {
+        self.counters.written.fetch_add(bytes, Ordering::Relaxed);
+        self.monitor.event(Event::Advance { files, bytes });
+    }
+
+    /// Counts a finished file and adds it to the journal.
+    pub fn finished_file(&self, number: u32) {
+        self.counters.files.fetch_add(1, Ordering::Relaxed);
+        self.note_done(number);
+    }
+
+    /// Counts a file that was planned for update but already matched.
+    pub fn count_matching(&self, number: u32) {
+        self.right[number as usize].store(true, Ordering::Relaxed);
+        self.counters.unchanged.fetch_add(1, Ordering::Relaxed);
+        self.monitor.event(Event::Advance { files: 1, bytes: self.plan.items.content_bytes(number) });
+        self.note_done(number);
+    }
+
+    fn note_done(&self, number: u32) {
+        let item = self.plan.items.get(number);
+        if let Err(error) = self.journal.done(&self.plan.items.path(number), item.size, item.mtime) {
+            self.stop(error);
+        }
+    }
+}

@@ -1,0 +1,96 @@
+//! Detects timestamps that the target's file systems cannot store. They silently store the nearest possible
+//! value instead.
+//!
+//! Some file systems drop fractions of a second; ext4's range ends in 2038 with small inodes, and in 2446
+//! with large ones. The supported range is contiguous, so only a few files need checking: the first with a
+//! fraction, and each that is earlier or later than all checked so far. Dates between 1980 and 2038 need no
+//! check.
+
+use std::collections::HashMap;
+use std::ops::RangeInclusive;
+
+use crate::base::time::Timestamp;
+use crate::restore::execute::run::Run;
+use crate::restore::plan::items::{Action, ROOT};
+use crate::sys::error::show_path;
+use crate::sys::habits::times::STEP_MAX_SECONDS;
+use crate::text::format::rfc3339;
+
+/// Unix times that every file system can store, from 1980-01-02 (FAT) to 2038-01-18 (32 bits).
+const EVERYWHERE: RangeInclusive<i64> = 315_619_200..=2_147_385_600;
+
+/// The limits of one file system.
+struct Known {
+    seconds: RangeInclusive<i64>,
+    fractions: bool,
+}
+
+impl Run<'_> {
+    /// Reads back times that the file systems may not be able to store. Wrong dates make their entries
+    /// incomplete; lost fractions of a second are reported once for each file system.
+    pub fn check_times(&self) {
+        let items = &self.plan.items;
+        let systems = 1 + items.list().iter().filter(|item| item.begins_file_system).count();
+        let mut known: HashMap<u32, Known> = HashMap::new();
+        let mut dirs = self.dirs();
+        let mut known_fractions = 0;
+        for number in 0..items.len() {
+            let item = items.get(number);
+            let is_strange = !EVERYWHERE.contains(&item.mtime.seconds);
+            let has_fraction = item.mtime.nanos != 0 && known_fractions < systems;
+            let is_set = matches!(item.action, Action::Create | Action::Update | Action::Metadata)
+                && !(item.is_way || item.by_link)
+                && items.extra(number).is_none_or(|extra| extra.link_to.is_none());
+            if !is_set || !(is_strange || has_fraction) {
+                continue;
+            }
+            let first = || Known { seconds: EVERYWHERE, fractions: false };
+            let system = known.entry(self.file_system_of(number)).or_insert_with(first);
+            let is_held = system.seconds.contains(&item.mtime.seconds);
+            if is_held && (item.mtime.nanos == 0 || system.fractions) {
+                continue;
+            }
+            if self.has_failed(number) || self.is_incomplete(number) {
+                continue;
+            }
+            let looked = dirs.get(item.parent).and_then(|dir| dir.look(items.name(number)));
+            let Ok(Some(stat)) = looked else { continue };
+            let (wanted, found) = (item.mtime, stat.mtime);
+            if wanted.seconds.abs_diff(found.seconds) > STEP_MAX_SECONDS {
+                // Too far off for rounding. If the date is known to be storable, another program changed it.
+                if !is_held {
+                    self.note_incomplete(number, wrong_date(wanted, found));
+                }
+                continue;
+            }
+            let (start, end) = (*system.seconds.start(), *system.seconds.end());
+            system.seconds = start.min(wanted.seconds)..=end.max(wanted.seconds);
+            if wanted.nanos != 0 && !std::mem::replace(&mut system.fractions, true) {
+                known_fractions += 1;
+                if wanted != found {
+                    let path = show_path(&self.path(number));
+                    let (wanted, found) = (rfc3339(wanted), rfc3339(found));
+                    self.note(format!(
+                        "the file system of {path} drops fractions of a second: its time is {found}, \
+                         not {wanted}"
+                    ));
+                }
+            }
+        }
+    }
+
+    /// The nearest directory at or above `number` at which a file system may begin.
+    fn file_system_of(&self, number: u32) -> u32 {
+        let mut at = number;
+        while at != ROOT && !self.plan.items.get(at).begins_file_system {
+            at = self.plan.items.get(at).parent;
+        }
+        at
+    }
+}
+
+/// The message for a date that the target stored as `found` instead of `wanted`.
+pub fn wrong_date(wanted: Timestamp, found: Timestamp) -> String {
+    let (wanted, found) = (rfc3339(wanted), rfc3339(found));
+    format!("its date is {found}, not {wanted}: its file system cannot store that date")
+}

@@ -1,0 +1,83 @@
+//! Preserves hard links to names outside the restored part of a snapshot.
+//!
+//! An updated file is normally written beside the old one and renamed, which breaks its hard links. A partial
+//! restore therefore looks up the file's other names. If every name it has at the target also belongs to it
+//! in the snapshot, the file is updated in place. If it has gained a name since the backup, that name must
+//! keep its contents, so the link is broken with a warning.
+
+use std::collections::{HashMap, HashSet};
+
+use crate::base::limits;
+use crate::repo::tree::links::{FileIdentity, identity};
+use crate::repo::tree::{ChunkList, EntryKind};
+use crate::restore::options::Selection;
+use crate::restore::plan::items::{Action, ITEMS_MAX};
+use crate::restore::plan::walk::{Shared, Walk};
+use crate::restore::source::SourceError;
+use crate::sys::dir::DirHandle;
+use crate::sys::stat::Stat;
+
+impl Walk<'_> {
+    /// Decides how files with several names are updated.
+    pub(in crate::restore) fn keep_links(&mut self) {
+        let shared = std::mem::take(&mut self.shared);
+        let is_update = |shared: &Shared| self.found.items.get(shared.item).action == Action::Update;
+        let shared: Vec<Shared> = shared.into_iter().filter(is_update).collect();
+        let Selection { subpath, paths, include, exclude, sample } = &self.options.selection;
+        let is_narrowed = !(paths.is_empty() && include.is_empty() && exclude.is_empty());
+        let is_all = subpath.is_none() && sample.is_none() && !is_narrowed;
+        let Some(root) = self.root.clone().filter(|_| !is_all && !shared.is_empty()) else { return };
+        let wanted = shared.iter().map(|shared| shared.identity).collect();
+        // Names in unreadable trees are missed, so they are treated as separate files.
+        let names = self.names_of(&wanted);
+        for Shared { item, identity, stat } in shared {
+            let is_one = |path: &&Vec<u8>| look(&root, path).is_some_and(|there| there.is_same_file(&stat));
+            let known = names.get(&identity).into_iter().flatten().filter(is_one).count();
+            if known as u64 == u64::from(stat.nlink) {
+                self.found.items.get_mut(item).keeps_links = true;
+            } else {
+                let path = self.shown(&self.found.items.path(item));
+                self.found.warnings.push(format!(
+                    "{path} has hard links at the target that the snapshot does not have: it becomes a \
+                     separate file, and the other links keep their contents"
+                ));
+            }
+        }
+    }
+
+    /// All names of the `wanted` files in the snapshot, as paths below the target.
+    fn names_of(&self, wanted: &HashSet<FileIdentity>) -> HashMap<FileIdentity, Vec<Vec<u8>>> {
+        let mut found: HashMap<FileIdentity, Vec<Vec<u8>>> = HashMap::new();
+        let mut open: Vec<(Vec<u8>, ChunkList)> = vec![(Vec::new(), self.origin.root.clone())];
+        let mut count = 0;
+        while let Some((path, list)) = open.pop() {
+            let entries = self.source.tree(&list).unwrap_or_else(|_: SourceError| Vec::new());
+            count += entries.len();
+            // The plan's own limit: a tree this large is assumed to contain a cycle.
+            if count > ITEMS_MAX || self.interrupt.is_set() {
+                break;
+            }
+            for entry in entries {
+                let below = [&path[..], b"/", &entry.name].concat();
+                if entry.kind == EntryKind::Dir {
+                    let depth = below.iter().filter(|byte| **byte == b'/').count();
+                    if depth < limits::TREE_DEPTH_MAX {
+                        open.push((below, entry.chunks));
+                    }
+                } else if let Some(identity) = identity(&entry).filter(|identity| wanted.contains(identity))
+                    && let Some(path) = below.strip_prefix(&self.above[..])
+                {
+                    found.entry(identity).or_default().push(path.to_vec());
+                }
+            }
+        }
+        found
+    }
+}
+
+/// The metadata of the entry at this path below `root`.
+fn look(root: &DirHandle, path: &[u8]) -> Option<Stat> {
+    let names: Vec<&[u8]> = path.split(|byte| *byte == b'/').filter(|name| !name.is_empty()).collect();
+    let (name, above) = names.split_last()?;
+    root.open_below(above).ok()?.stat_child(name).ok()
+}

@@ -1,0 +1,114 @@
+//! Applies the backup's rules to files that `--delete` would remove: if the rules exclude a file, no backup
+//! has a copy of it, whether it existed at the time or was created later.
+//!
+//! Ignore files are applied both as they are in the snapshot and as they are now, because either version may
+//! exclude files.
+
+use std::io::Read as _;
+
+use crate::filter::{DirFilter, IGNORE_FILE, IGNORE_FILE_MAX_BYTES};
+use crate::repo::tree::{Entry, EntryKind};
+use crate::restore::error::RestoreError;
+use crate::restore::plan::listing::Listing;
+use crate::restore::plan::walk::Walk;
+use crate::restore::source::SourceError;
+use crate::sys::dir::DirHandle;
+use crate::sys::error::show_path;
+use crate::sys::stat::Stat;
+
+impl Walk<'_> {
+    /// Reads the rules stored in the snapshot, if anything may be deleted.
+    pub(in crate::restore) fn load_rules(&mut self) -> Result<(), RestoreError> {
+        if self.options.delete {
+            let rules = self.source.each_entry(&self.origin.root, &mut |_| Ok(()))?.rules.unwrap_or_default();
+            let wrong = |error| SourceError::damage(format!("the snapshot's rules cannot be used: {error}"));
+            self.rules = Some(rules.compile().map_err(wrong)?);
+        }
+        Ok(())
+    }
+
+    /// The rules inside the snapshot directory that becomes the target. `entries` are its contents.
+    pub(in crate::restore) fn rules_at_start(
+        &mut self,
+        entries: &Listing,
+        there: Option<&Stat>,
+    ) -> Option<DirFilter> {
+        let (above, there) = (self.above.clone(), there?);
+        self.rules.as_ref()?;
+        let mut rules = None;
+        for (end, _) in above.iter().enumerate().filter(|(_, byte)| **byte == b'/') {
+            let ignore_file = [&above[..end], b"/", IGNORE_FILE].concat();
+            let ignore_file = self.find(&ignore_file).ok().and_then(|place| place.entry);
+            rules = self.rules_of(rules.as_ref(), &above[..end], ignore_file.as_ref(), there);
+        }
+        let root = self.root.clone();
+        self.rules_inside(rules.as_ref(), entries, there, root.as_ref())
+    }
+
+    /// The rules inside the current directory, given its parent's rules `above`; `None` outside the backup's
+    /// sources.
+    pub(in crate::restore) fn rules_inside(
+        &mut self,
+        above: Option<&DirFilter>,
+        entries: &Listing,
+        there: &Stat,
+        dir: Option<&DirHandle>,
+    ) -> Option<DirFilter> {
+        self.rules.as_ref()?;
+        let path = Some(self.full_path()).filter(|path| !path.is_empty()).unwrap_or_else(|| b"/".to_vec());
+        let rules = self.rules_of(above, &path, entries.ignore_file(), there)?;
+        let mut present = Vec::new();
+        let opened = dir.and_then(|dir| dir.open_regular_child(IGNORE_FILE).ok());
+        let read = opened.map(|(file, _)| file.take(IGNORE_FILE_MAX_BYTES + 1).read_to_end(&mut present));
+        // Errors in the ignore file are left for the next backup to report.
+        let added = read.is_some().then(|| rules.clone().with_ignore_file(&path, &present, &mut Vec::new()));
+        Some(added.unwrap_or(rules))
+    }
+
+    fn rules_of(
+        &mut self,
+        above: Option<&DirFilter>,
+        path: &[u8],
+        ignore_file: Option<&Entry>,
+        there: &Stat,
+    ) -> Option<DirFilter> {
+        let path = if path.is_empty() { b"/" } else { path };
+        let shown = show_path(path);
+        let rules = if self.sources.contains(shown.trim_end_matches('/')) {
+            self.rules.as_ref()?.root(path, there)
+        } else {
+            above?.clone()
+        };
+        let Some(entry) = ignore_file.filter(|entry| entry.kind == EntryKind::File) else {
+            return Some(rules);
+        };
+        // The backup has already reported any errors in the ignore file.
+        let mut known = Vec::new();
+        match self.small_contents(entry) {
+            Some(contents) => Some(rules.with_ignore_file(path, &contents, &mut known)),
+            None => {
+                self.found.warnings.push(format!(
+                    "nothing is deleted below {shown}: its {} in the snapshot cannot be read",
+                    String::from_utf8_lossy(IGNORE_FILE)
+                ));
+                Some(rules.with_ignore_file(path, b"*", &mut known))
+            }
+        }
+    }
+
+    /// The contents of an ignore file in the snapshot; empty if it is so long that the backup ignored it.
+    fn small_contents(&self, entry: &Entry) -> Option<Vec<u8>> {
+        let mut contents = Vec::new();
+        if entry.size <= IGNORE_FILE_MAX_BYTES {
+            for id in self.source.resolve(&entry.chunks).ok()? {
+                contents.extend_from_slice(&self.source.chunk(&id)?);
+            }
+        }
+        Some(contents)
+    }
+
+    /// The current path within the snapshot; empty for the snapshot's root.
+    pub(in crate::restore) fn full_path(&self) -> Vec<u8> {
+        [&self.above[..], &self.path].concat()
+    }
+}

@@ -1,0 +1,152 @@
+//! Determines where a restore begins, and which directories only lead to the requested ones.
+//!
+//! A request for `/srv/www/site` does not include `/srv`, nor does a restore of a snapshot of `/home/ann`
+//! include `/home`. Such directories, and links that lead to a source, are created as in the snapshot if they
+//! are missing, and otherwise left alone.
+
+use std::ops::Bound;
+
+use crate::repo::tree::lookup::{Found as Place, LookupError, Shortcut, look_up};
+use crate::repo::tree::{Entry, EntryKind, LeftOut};
+use crate::restore::error::RestoreError;
+use crate::restore::plan::items::ROOT;
+use crate::restore::plan::listing::Listing;
+use crate::restore::plan::spellings;
+use crate::restore::plan::walk::{Existing, Frame, Scope, Walk};
+use crate::sys::error::show_path;
+
+impl Walk<'_> {
+    /// Creates the first frame.
+    pub(in crate::restore) fn start(&mut self) -> Result<Frame, RestoreError> {
+        let mut shortcut = Shortcut::default();
+        for path in &self.options.selection.paths {
+            let place = match shortcut.find(&self.origin.root, path, |list| self.source.tree(list)) {
+                Some(place) => place,
+                None => self.find(path)?,
+            };
+            self.note_link(&place);
+            self.paths.push(place.path());
+        }
+        self.paths.sort_unstable();
+        let place = self.find(self.options.selection.subpath.as_deref().unwrap_or_default())?;
+        let (tree, (entries, left_out)) = match &place.entry {
+            Some(entry) if entry.kind != EntryKind::Dir => {
+                self.note_link(&place);
+                let logs = self.logs_of(&place.path());
+                let mut entries = Listing::default();
+                [entry.clone()].into_iter().chain(logs).try_for_each(|entry| entries.push(entry))?;
+                (None, (entries, LeftOut::default()))
+            }
+            entry => {
+                let tree =
+                    entry.as_ref().map_or_else(|| self.origin.root.clone(), |entry| entry.chunks.clone());
+                let directory = Listing::read(self.source, &tree)?;
+                (Some(tree), directory)
+            }
+        };
+        self.above = place.path();
+        if tree.is_none() {
+            // A single file is restored into the target itself, under its own name.
+            self.above.truncate(self.above.iter().rposition(|byte| *byte == b'/').unwrap_or(0));
+        }
+        // Without explicit paths, everything is requested.
+        let is_everything = self.paths.is_empty() || self.paths.iter().any(Vec::is_empty);
+        let sourced = self.is_source_or_below(&self.above);
+        let is_way = tree.is_some() && (!is_everything || !sourced);
+        let scope = Scope { asked: is_everything, sourced, is_way, is_named: true };
+        self.patterns.begin_at(&self.above);
+        let selected = self.patterns.selects_all();
+        let stat = self.root.as_ref().map(|root| root.stat()).transpose().map_err(RestoreError::Target)?;
+        let frame = Frame {
+            item: ROOT,
+            tree: tree.clone().unwrap_or_default(),
+            entries: Listing::default(),
+            repeated: self.root.as_ref().map(|root| spellings::repeated(root, &entries)).unwrap_or_default(),
+            existing: self.root.clone().map(Existing::Open),
+            base: self.root.clone(),
+            rules: self.rules_at_start(&entries, stat.as_ref()),
+            stat,
+            selected,
+            scope,
+            boundary: None,
+            path_len: 0,
+        };
+        self.found.root = place.entry.filter(|_| tree.is_some());
+        let fault = self.found.root.clone().filter(|entry| entry.fault.is_some());
+        fault.iter().for_each(|entry| self.note_fault(entry));
+        self.note_unread(&frame, &entries, &left_out);
+        if tree.is_some() && fault.is_none() {
+            self.plan_deletions(&frame, &entries, &left_out)?;
+        }
+        Ok(Frame { entries, ..frame })
+    }
+
+    pub(in crate::restore) fn find(&self, path: &[u8]) -> Result<Place, RestoreError> {
+        look_up(&self.origin.root, path, |_, list| self.source.tree(list)).map_err(|error| match error {
+            LookupError::Missing(missing) => missing.into(),
+            LookupError::Unreadable(error) => error.into(),
+        })
+    }
+
+    /// Warns that a requested link to a directory is restored only as a link, and names the directory.
+    fn note_link(&mut self, place: &Place) {
+        let Some(Entry { kind: EntryKind::Symlink, target: Some(target), .. }) = &place.entry else { return };
+        let path = [&place.path()[..], b"/"].concat();
+        if let Ok(behind) = self.find(&path) {
+            self.found.warnings.push(format!(
+                "{} is a link to {}, and only the link is restored; the directory is at {}",
+                show_path(&place.path()),
+                show_path(target),
+                show_path(&behind.path())
+            ));
+        }
+    }
+
+    /// The scope of the current entry; `None` if it has nothing to do with the request.
+    pub(in crate::restore) fn scope_of(&self, above: Scope, kind: EntryKind) -> Option<Scope> {
+        if above.asked && (above.sourced || !above.is_way) {
+            return Some(Scope { is_way: false, is_named: false, ..above });
+        }
+        let is_dir = kind == EntryKind::Dir;
+        let asked = above.asked || self.paths.binary_search(&self.path).is_ok();
+        let leads_there = is_dir && {
+            let inside = [&self.path[..], b"/"].concat();
+            let next = self.paths.get(self.paths.partition_point(|path| *path <= inside));
+            next.is_some_and(|path| is_below(path, &self.path))
+        };
+        if !asked && !leads_there {
+            return None;
+        }
+        let full = [&self.above[..], &self.path].concat();
+        let sourced = above.sourced || self.is_source_or_below(&full);
+        let leads_to_source = || {
+            let inside = show_path(&full) + "/";
+            let from = (Bound::Included(inside.as_str()), Bound::Unbounded);
+            self.sources.range::<str, _>(from).next().is_some_and(|source| source.starts_with(&inside))
+        };
+        Some(Scope {
+            asked,
+            sourced,
+            is_way: match kind {
+                EntryKind::Dir => !asked || (!sourced && leads_to_source()),
+                // A snapshot contains a link outside of its sources only if the link leads to one.
+                EntryKind::Symlink => above.asked && !sourced,
+                _ => false,
+            },
+            is_named: (asked && !above.asked) || (sourced && !above.sourced),
+        })
+    }
+
+    /// True if the directory `path` in the snapshot was backed up as a whole.
+    fn is_source_or_below(&self, path: &[u8]) -> bool {
+        // Snapshots record their sources in escaped display form.
+        let path = show_path(path);
+        let ends = path.match_indices('/').map(|(at, _)| at).chain([path.len()]);
+        ends.into_iter().any(|end| self.sources.contains(&path[..end]))
+    }
+}
+
+/// True if `path` is strictly below `directory`, where an empty string also means `/`.
+pub(in crate::restore) fn is_below(path: &[u8], directory: &[u8]) -> bool {
+    path.strip_prefix(directory).is_some_and(|rest| rest.len() > 1 && rest.starts_with(b"/"))
+}

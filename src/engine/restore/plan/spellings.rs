@@ -1,0 +1,68 @@
+//! Targets that take several spellings for one name, such as sticks and shares that ignore case.
+//!
+//! There, a snapshot's `file` must not replace its `File`; and the target's `img.jpg` is no stray if the
+//! snapshot has `IMG.JPG`, but that very file. Entries that do not exist yet need no care, because a restore
+//! never creates one over another.
+
+use std::collections::HashSet;
+
+use crate::base::error_kind::chain;
+use crate::repo::tree::LeftOut;
+use crate::restore::execute::run::Run;
+use crate::restore::options::Overwrite;
+use crate::restore::plan::items::Respelling;
+use crate::restore::plan::listing::Listing;
+use crate::restore::plan::walk::Walk;
+use crate::sys::dir::{DirHandle, Name};
+use crate::sys::habits::names::{Alias, aliases, have_twins};
+
+/// The names in `entries` that lead to the same entry of `dir` as another of them.
+pub fn repeated(dir: &DirHandle, entries: &Listing) -> HashSet<Vec<u8>> {
+    if entries.names().len() < 2 || dir.habits().keeps_names_apart() && !have_twins(entries.names()) {
+        return HashSet::new();
+    }
+    let mut taken = HashSet::new();
+    let is_repeated = |alias: &Alias| {
+        alias.listed.as_ref().is_some_and(|listed| entries.has(listed) || !taken.insert(listed.clone()))
+    };
+    let found = aliases(dir, &dir.read_names().unwrap_or_default(), entries.names());
+    found.into_iter().filter(is_repeated).map(|alias| alias.asked).collect()
+}
+
+impl Walk<'_> {
+    /// The names among `listed` that are other spellings of what the snapshot has or left out in the
+    /// directory `parent`; plans to give the former their spelling back. `None` if it cannot be told which
+    /// they are.
+    pub(in crate::restore) fn plan_respellings(
+        &mut self,
+        parent: u32,
+        (dir, listed): (&DirHandle, &[Name]),
+        (entries, left_out): (&Listing, &LeftOut),
+    ) -> Option<HashSet<Vec<u8>>> {
+        let spared = left_out.names.iter().chain(&left_out.unread).map(Vec::as_slice);
+        let mut known = HashSet::new();
+        for alias in aliases(dir, listed, entries.names().chain(spared)) {
+            let (listed, wanted) = (alias.listed?, alias.asked);
+            let path = [&self.path, &b"/"[..], &wanted].concat();
+            let is_restored = entries.has(&wanted)
+                && self.options.overwrite != Overwrite::Never
+                && !self.patterns.excludes(&path, true);
+            if known.insert(listed.clone()) && is_restored && !entries.has(&listed) {
+                self.found.respellings.push(Respelling { parent, listed, wanted });
+            }
+        }
+        Some(known)
+    }
+}
+
+impl Run<'_> {
+    /// Gives entries the snapshot's spelling. One that keeps its own is still found by it.
+    pub fn respell(&self) {
+        let mut dirs = self.dirs();
+        for Respelling { parent, listed, wanted } in &self.plan.respellings {
+            if let Err(error) = dirs.get(*parent).and_then(|dir| dir.respell(listed, wanted)) {
+                self.note_incomplete(*parent, format!("a name keeps another spelling: {}", chain(&error)));
+            }
+        }
+    }
+}
