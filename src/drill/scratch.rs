@@ -8,9 +8,9 @@ use std::path::{Path, PathBuf};
 
 use crate::drill::error::DrillError;
 use crate::drill::saved;
-use crate::plan::apply::sandbox::{self, Removal};
 use crate::plan::artefact::Target;
 use crate::plan::file::model::TargetKind;
+use crate::plan::sandbox::{self, Removal};
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
 use crate::sys::lock::{Lock, LockError};

@@ -3,7 +3,8 @@
 use std::path::{Path, PathBuf};
 
 use crate::plan::apply::keep::{self, ID_LEN, plan_of};
-use crate::plan::apply::{directory, record};
+use crate::plan::apply::record;
+use crate::plan::apply::record::directory;
 use crate::plan::artefact::Plan;
 use crate::plan::error::PlanError;
 use crate::sys::file::create_private_dir;

@@ -1,11 +1,11 @@
 //! Checks that a plan is still valid: its snapshots, target and programs must be unchanged.
 
 use crate::base::error_kind::chain;
-use crate::plan::apply::disks;
 use crate::plan::artefact::{Plan, RootFound};
-use crate::plan::build::look;
+use crate::plan::disks;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
+use crate::plan::look;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::SnapshotError;
 use crate::repo::validity::visible;

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::base::time::Clock;
-use crate::plan::apply::Operator;
+use crate::plan::apply::context::Operator;
 use crate::plan::artefact::Plan;
 use crate::plan::build::{self, build};
 use crate::plan::error::PlanError;

@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::browse::reading::Reading;
+use crate::plan::apply::context::Options;
 use crate::plan::apply::record::{RunRecord, StepRecord, StepState};
-use crate::plan::apply::{self, Options, apply};
+use crate::plan::apply::{self, apply};
 use crate::plan::artefact::{Files, Plan, Step, Work};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
@@ -41,7 +42,7 @@ pub fn age(rehearsal: &Rehearsal, now: Timestamp) -> u64 {
 }
 
 pub fn applied(context: &Context<'_>, plan: &Plan, options: &Options) -> Result<RunRecord, RescueError> {
-    let run = apply::Context {
+    let run = apply::context::Context {
         plan,
         options,
         indexed: context.indexed,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::plan::apply::Options;
+use crate::plan::apply::context::Options;
 use crate::plan::apply::record::{RunRecord, StepState};
 use crate::plan::artefact::{Plan, Step, Work};
 use crate::rescue::again;

@@ -187,9 +187,11 @@ fn is_word(c: char) -> bool {
 }
 
 #[test]
-fn the_files_of_the_command_line_import_each_other_in_no_circle() {
-    let sources = sources("src/cli");
-    for folder in ["src/cli", "src/cli/commands", "src/cli/commands/runbook", "src/cli/commands/database"] {
+fn the_files_of_plans_and_of_the_command_line_import_each_other_in_no_circle() {
+    let sources = sources("src");
+    for folder in
+        ["src/plan", "src/cli", "src/cli/commands", "src/cli/commands/runbook", "src/cli/commands/database"]
+    {
         assert_eq!(circle(folder, &sources), [""; 0], "{folder}");
     }
     let source = |name: &str, text: &str| Source::new(name.into(), text.into());

@@ -5,7 +5,7 @@
 
 use std::path::Path;
 
-use crate::plan::apply::Context;
+use crate::plan::apply::context::Context;
 use crate::plan::artefact::{Step, Work};
 use crate::plan::error::PlanError;
 use crate::plan::files;

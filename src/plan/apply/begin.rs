@@ -3,8 +3,9 @@
 use std::path::Path;
 
 use crate::base::hex;
+use crate::plan::apply::context::Context;
 use crate::plan::apply::record::{Outcome, RunRecord, done_once};
-use crate::plan::apply::{Context, keep, log};
+use crate::plan::apply::{keep, log};
 use crate::plan::artefact::RootFound;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
@@ -42,7 +43,7 @@ pub fn place_is_free(context: &Context<'_>) -> Result<(), PlanError> {
         return Ok(());
     }
     let refused = |what: String| Err(PlanError::Sandbox { what });
-    if crate::plan::build::look::root(&target.root)? == RootFound::Filled {
+    if crate::plan::look::root(&target.root)? == RootFound::Filled {
         return refused(format!(
             "cannot be made: {} is not empty, and it would be removed at the end",
             target.root

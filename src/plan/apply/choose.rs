@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::plan::apply::Options;
+use crate::plan::apply::context::Options;
 use crate::plan::artefact::Plan;
 use crate::plan::error::PlanError;
 
@@ -26,7 +26,10 @@ pub fn choose(plan: &Plan, options: &Options) -> Result<BTreeSet<String>, PlanEr
     }
     // The sandbox's own steps are always included: nothing may be restored outside of it.
     chosen.extend(
-        steps.iter().filter(|step| step.component == super::sandbox::COMPONENT).map(|step| step.id.clone()),
+        steps
+            .iter()
+            .filter(|step| step.component == crate::plan::sandbox::COMPONENT)
+            .map(|step| step.id.clone()),
     );
     Ok(chosen)
 }

@@ -3,10 +3,11 @@
 use std::path::Path;
 
 use crate::base::time::Timestamp;
+use crate::plan::apply::keep;
 use crate::plan::apply::keep::open_journal;
 use crate::plan::apply::log::{self, Past};
+use crate::plan::apply::record::directory;
 use crate::plan::apply::record::listed;
-use crate::plan::apply::{directory, keep};
 use crate::plan::artefact::Plan;
 use crate::plan::error::PlanError;
 use crate::sys::file::remove_if_present;

@@ -3,7 +3,7 @@
 //! Built plans, run records, run journals and restore journals all live below `plans/`. Files that only an
 //! unfinished run needs are removed when it ends. The newest runs and built plans are kept per plan name, so
 //! that a plan built every night does not displace the others. A built plan is never removed while it has a
-//! recorded or unfinished run. The signed records in the repository (`plan::evidence`) are not touched.
+//! recorded or unfinished run. The signed records in the repository (`plan::apply::evidence`) are not touched.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -13,7 +13,7 @@ use std::time::SystemTime;
 
 use serde::Deserialize;
 
-use crate::plan::apply::directory;
+use crate::plan::apply::record::directory;
 use crate::plan::apply::record::{RunRecord, listed, read_one, runs};
 use crate::plan::error::PlanError;
 use crate::sys::error::SysError;

@@ -7,12 +7,12 @@ use std::sync::{Mutex, PoisonError};
 use serde::{Deserialize, Serialize};
 
 use crate::base::time::{Clock, Timestamp};
+use crate::plan::disks::BegunDisk;
 use crate::plan::error::PlanError;
 use crate::plan::predict::Observation;
 use crate::sys::error::SysError;
 use crate::sys::file::sync_dir;
 use crate::sys::journal::{Journal, JournalError, Record};
-use crate::system::action::DiskIdentity;
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "line", rename_all = "kebab-case")]
@@ -76,16 +76,6 @@ pub enum Line {
         /// `done`, `partial` or `failed`.
         outcome: String,
     },
-}
-
-/// The identity of a disk at the moment this run started to overwrite it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct BegunDisk {
-    /// The disk's identity; empty for an image.
-    pub identity: DiskIdentity,
-    /// The boot id at the time. A disk without a serial number cannot be recognised after a reboot.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub boot: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -234,6 +224,7 @@ pub fn failed(error: JournalError) -> PlanError {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::system::action::DiskIdentity;
 
     #[test]
     fn only_a_disk_that_was_found_fit_counts_as_begun() {

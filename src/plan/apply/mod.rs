@@ -12,87 +12,23 @@ mod admit;
 pub mod begin;
 pub mod choose;
 pub mod commands;
+pub mod context;
 pub mod cut_off;
-pub mod disks;
+pub mod ending;
+pub mod evidence;
 pub mod keep;
 pub mod log;
 pub mod probes;
 pub mod record;
 pub mod release;
-pub mod sandbox;
 pub mod schedule;
 pub mod session;
 mod shared;
 pub mod warmth;
 
-use std::path::{Path, PathBuf};
-
-use crate::base::monitor::{Interrupt, Monitor};
-use crate::base::secret::SecretText;
-use crate::base::time::Clock;
-use crate::plan::artefact::{Plan, Step};
+use crate::plan::apply::context::Context;
 use crate::plan::error::PlanError;
-use crate::plan::safeguards::Safeguards;
-use crate::repo::read::IndexedRepository;
 use crate::restore::cold::warming::Warming;
-
-/// The user's options for applying a plan.
-#[derive(Clone, Debug, Default)]
-pub struct Options {
-    /// Only these steps, components or groups; all if empty.
-    pub only: Vec<String>,
-    /// Start at this step, component or group.
-    pub from: Option<String>,
-    /// Stop after this step, component or group.
-    pub until: Option<String>,
-    /// Apply the plan even if snapshots, target or programs have changed.
-    pub accept_changes: bool,
-    /// Confirmations given in advance: disks by identity or device node, and this machine by its name.
-    pub confirmed: Vec<String>,
-    /// Do not remove a sandbox at the end.
-    pub keep_sandbox: bool,
-    /// Start over instead of continuing an interrupted run.
-    pub restart: bool,
-    /// Steps that the user has verified as done.
-    pub assume_done: Vec<String>,
-    /// Steps in doubt that should be repeated.
-    pub repeat: Vec<String>,
-    /// An idempotency key: if a run with the same key has already succeeded, nothing is done.
-    pub once: Option<String>,
-}
-
-/// The user interface: shows progress, asks for confirmations and secrets. Called from several threads.
-pub trait Operator: Send + Sync {
-    fn begun(&self, step: &Step, attempt: u32);
-    fn ended(&self, step: &Step, ending: &schedule::Ending, seconds: f64);
-    fn note(&self, text: &str);
-    /// Asks the user to confirm overwriting `disk` by typing its name.
-    fn confirm(&self, disk: &disks::Candidate) -> bool;
-    /// Asks the user to confirm changes to the running system by typing the name of `machine`.
-    fn confirm_system(&self, machine: &str, changes: &[String]) -> bool;
-    /// The secret called `name`, if available.
-    fn secret(&self, name: &str) -> Option<SecretText>;
-}
-
-pub struct Context<'a> {
-    pub plan: &'a Plan,
-    pub options: &'a Options,
-    pub indexed: &'a IndexedRepository,
-    /// Where plans, journals and records are kept.
-    pub state_dir: &'a Path,
-    pub safeguards: &'a Safeguards,
-    pub operator: &'a dyn Operator,
-    pub monitor: &'a dyn Monitor,
-    pub interrupt: &'a Interrupt,
-    pub clock: &'a dyn Clock,
-    /// The host name to put in signed records.
-    pub host: &'a str,
-}
-
-/// The directory for everything about plans, below the state directory.
-pub fn directory(state_dir: &Path) -> PathBuf {
-    state_dir.join("plans")
-}
 
 /// Applies the plan and returns its record, even if steps failed. `warming` is the user's consent to warm up
 /// packs in cold storage; without it, a plan that needs cold packs is not started.

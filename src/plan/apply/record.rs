@@ -7,11 +7,10 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
-use crate::plan::apply::directory;
-use crate::plan::apply::sandbox::Removal;
 use crate::plan::error::PlanError;
 use crate::plan::forecast::{Estimate, Verdict};
 use crate::plan::predict::Observation;
+use crate::plan::sandbox::Removal;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, read_bounded};
 use crate::system::database::task::Cause;
@@ -157,6 +156,11 @@ impl RunRecord {
         atomic_write(&path, &bytes).map_err(PlanError::Journal)?;
         Ok(path)
     }
+}
+
+/// The directory for everything about plans, below the state directory.
+pub fn directory(state_dir: &Path) -> PathBuf {
+    state_dir.join("plans")
 }
 
 /// The newest records of runs, oldest first. Unreadable ones are skipped: this is only for predictions.

@@ -10,9 +10,10 @@ use std::sync::mpsc::{self, Sender};
 use std::thread::{self, Scope};
 use std::time::{Duration, Instant};
 
-use crate::plan::apply::Context;
 use crate::plan::apply::act::StepResult;
-use crate::plan::apply::log::{Completion, Known, Line};
+use crate::plan::apply::context::Context;
+use crate::plan::apply::ending::{Ending, Skip};
+use crate::plan::apply::log::{Known, Line};
 use crate::plan::apply::shared::Shared;
 use crate::plan::artefact::{Step, Work};
 use crate::plan::error::{PlanError, StepError};
@@ -22,22 +23,6 @@ use crate::system::database::task::Cause;
 
 /// How often to check for an interrupt while waiting.
 const POLL: Duration = Duration::from_millis(50);
-
-#[derive(Clone, Debug, PartialEq)]
-pub enum Ending {
-    Done(Completion),
-    Failed(String),
-    Waiting(String),
-    Skipped(Skip),
-}
-
-/// Why a selected step did not run.
-#[derive(Clone, Debug, PartialEq)]
-pub enum Skip {
-    Halted,
-    /// It needs this step, which is not done.
-    Needs(String),
-}
 
 impl fmt::Display for Skip {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {

@@ -3,10 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::plan::apply::Context;
-use crate::plan::apply::log::{self, BegunDisk, Line};
-use crate::plan::apply::sandbox::Confinement;
+use crate::plan::apply::context::Context;
+use crate::plan::apply::log::{self, Line};
+use crate::plan::disks::BegunDisk;
 use crate::plan::error::PlanError;
+use crate::plan::sandbox::Confinement;
 use crate::sys::journal::Journal;
 use crate::system::action::{Bindings, CommandLine, Unbound};
 

@@ -5,10 +5,11 @@ use std::time::Instant;
 
 use crate::base::ids::PackName;
 use crate::plan::artefact::{Amount, Content, Files, Part, Step, Work};
-use crate::plan::build::{Context, look, pinned_of};
+use crate::plan::build::{Context, pinned_of};
 use crate::plan::error::PlanError;
 use crate::plan::file::model::TargetKind;
 use crate::plan::forecast::{Estimate, Forecast, Objective, WarmUp};
+use crate::plan::look;
 use crate::plan::predict::{Load, estimate, method_of, nominal, play, total};
 use crate::restore::repository::RepositorySource;
 use crate::restore::source::{PackRef, Source as _};

@@ -5,7 +5,6 @@ mod component;
 pub mod databases;
 pub mod forecast;
 pub mod graph;
-pub mod look;
 pub mod machine;
 pub mod sql;
 pub mod steps;
@@ -20,7 +19,6 @@ use crate::base::ids::SnapshotId;
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::time::Timestamp;
 use crate::browse::choosing;
-use crate::plan::apply::sandbox;
 use crate::plan::artefact::{
     Content, Expectations, Files, Image, Part, Pinned, Plan, Reads, Step, Target, Work,
 };
@@ -30,8 +28,10 @@ use crate::plan::error::PlanError;
 use crate::plan::file::model::{Component, OnFailure, PlanFile, TargetKind, Words};
 use crate::plan::files;
 use crate::plan::forecast::{Forecast, Lost};
+use crate::plan::look;
 use crate::plan::predict::Observation;
 use crate::plan::safeguards::{Safeguards, power_of};
+use crate::plan::sandbox;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::choose::name::{Filter, SnapshotName};
 use crate::repo::snapshot::{Snapshot, SnapshotError};

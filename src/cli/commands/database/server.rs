@@ -7,7 +7,7 @@ use std::path::Path;
 
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::plan::build::look::PATH;
+use crate::plan::look::PATH;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::process::is_root;
 

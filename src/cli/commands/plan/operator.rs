@@ -7,11 +7,11 @@ use std::sync::{Mutex, PoisonError};
 use crate::base::secret::SecretText;
 use crate::cli::output::Output;
 use crate::cli::secrets::read_file;
-use crate::plan::apply::Operator;
-use crate::plan::apply::disks::Candidate;
+use crate::plan::apply::context::Operator;
+use crate::plan::apply::ending::Ending;
 use crate::plan::apply::log::Completion;
-use crate::plan::apply::schedule::Ending;
 use crate::plan::artefact::Step;
+use crate::plan::disks::Candidate;
 use crate::sys::terminal;
 use crate::text::{escape, format};
 

@@ -11,7 +11,7 @@ use crate::cli::commands::rescue::show::space;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::plan::artefact::Plan;
-use crate::plan::build::look::{LOADED_TIMES, existing};
+use crate::plan::look::{LOADED_TIMES, existing};
 use crate::repo::snapshot::choose::SnapshotList;
 use crate::rescue::state::{Loading, loaded, loading_of};
 use crate::sys::space::free;

@@ -10,10 +10,11 @@ use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::plan::apply::log::BegunDisk;
+use serde::{Deserialize, Serialize};
+
 use crate::plan::artefact::{Content, Disk as Target};
-use crate::plan::build::look::PATH;
 use crate::plan::error::PlanError;
+use crate::plan::look::PATH;
 use crate::sys::child::Ending;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::disk::{self, Disk, Use};
@@ -24,6 +25,16 @@ use crate::system::action::{DiskIdentity, Place, SCRATCH, same_number};
 const PROBE_LIMIT: Duration = Duration::from_secs(60);
 /// The exit status of `blkid -p` if it finds nothing.
 const NOTHING_FOUND: Ending = Ending::Exited(2);
+
+/// The identity of a disk at the moment this run started to overwrite it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BegunDisk {
+    /// The disk's identity; empty for an image.
+    pub identity: DiskIdentity,
+    /// The boot id at the time. A disk without a serial number cannot be recognised after a reboot.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub boot: Option<String>,
+}
 
 /// A disk, or an image, that is about to be overwritten.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,0 +1,19 @@
+//! How a step of a run ends.
+
+use crate::plan::apply::log::Completion;
+
+#[derive(Clone, Debug, PartialEq)]
+pub enum Ending {
+    Done(Completion),
+    Failed(String),
+    Waiting(String),
+    Skipped(Skip),
+}
+
+/// Why a selected step did not run.
+#[derive(Clone, Debug, PartialEq)]
+pub enum Skip {
+    Halted,
+    /// It needs this step, which is not done.
+    Needs(String),
+}
