@@ -23,18 +23,14 @@ use crate::cli::settings::hours;
 use crate::cli::settings::model::{JobSettings, Settings};
 use crate::cli::settings::repository::RepositorySettings;
 use crate::repo::open::LocalPaths;
+use crate::repo::open::stores::Stores;
 use crate::repo::snapshot::choose::Skipped;
 use crate::schema::mistake::nearest;
 use crate::store::counters::Counters;
-use crate::store::error::StoreError;
-use crate::store::place;
 use crate::store::replicas::spec::{PRIMARY, ReadPolicy, ReplicaSpec, Role, SetOptions};
 use crate::store::tuning::{Notice, Rates, Tuning};
-use crate::store::{self, Store};
-use crate::sys::signal;
-use crate::sys::terminal;
-use crate::sys::{memory, table};
-use crate::text::format;
+use crate::store::{Store, place};
+use crate::sys::{memory, signal, table, terminal};
 
 #[derive(Debug)]
 pub struct Context {
@@ -419,12 +415,9 @@ impl RepositoryChoice {
         one.into_iter().chain(self.replicas.iter().map(|spec| spec.url.as_str()))
     }
 
-    /// The single store at `url`, with the options of this repository; created if `create` is set.
-    pub fn open(&self, url: &str, create: bool) -> Result<Arc<dyn Store>, StoreError> {
-        match self.as_of {
-            Some(time) => store::open_as_of(url, time, &format::rfc3339(time), &self.tuning),
-            None => store::open(url, create, &self.tuning),
-        }
+    pub fn stores(&self) -> Stores<'_> {
+        let Self { url, replicas, set, tuning, as_of, .. } = self;
+        Stores { url, replicas, set: *set, tuning, as_of: *as_of }
     }
 }
 

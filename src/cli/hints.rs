@@ -26,6 +26,7 @@ use crate::repo::keys::slots::SlotError;
 use crate::repo::objects::evidence::EvidenceError;
 use crate::repo::open::OpenError;
 use crate::repo::open::pin::PinError;
+use crate::repo::open::stores::ConnectError;
 use crate::repo::read::ReadError;
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::SnapshotError;
@@ -81,8 +82,7 @@ without_hint! {
     HostsError, ImportError, SysError, WalError, lock::LockError,
 }
 
-by_value! {
-    OpenError, PlanError, RemakeError, RunbookError, BrowseError, BackupError, RestoreError, SourceError,
+by_value! { ConnectError, OpenError, PlanError, RemakeError, RunbookError, BrowseError, BackupError, RestoreError, SourceError,
     SettingsError, CollectError, ConfigError, StoreError,
 }
 
@@ -100,6 +100,16 @@ impl From<&ConfigError> for Failure {
 impl From<&StoreError> for Failure {
     fn from(error: &StoreError) -> Self {
         Failure::of(error.kind(), error).vacant_if(matches!(error, StoreError::NoStore { .. }))
+    }
+}
+
+impl From<&ConnectError> for Failure {
+    fn from(error: &ConnectError) -> Self {
+        match error {
+            ConnectError::Store(cause) => cause.into(),
+            ConnectError::NoReplica(cause) => Failure::from(cause).context(error),
+            ConnectError::Set(_) => Failure::of(error.kind(), error),
+        }
     }
 }
 

@@ -7,13 +7,14 @@ use crate::base::monitor::Silent;
 use crate::base::time::Clock as _;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
+use crate::cli::opening;
 use crate::cli::settings::model::JobSettings;
 use crate::maintain::lock::extend::{self, Extended, ObjectFailure};
 use crate::maintain::lock::ledger::Ledger;
 use crate::maintain::lock::{self, LockError, Place, scope};
+use crate::repo::open::stores::Expect;
 use crate::repo::snapshot::object_key;
 use crate::store::client::Client;
-use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::vault::LockPolicy;
 use crate::sys::clock::SystemClock;
@@ -26,43 +27,12 @@ const EVIDENCE_DEFAULT: Duration = Duration::from_secs(400 * 86_400);
 
 /// Opens each store of `choice` separately. A replica that cannot be opened is reported and skipped.
 pub fn places(context: &Context, choice: &RepositoryChoice) -> Result<Vec<Place>, Failure> {
-    let open = |name: Option<&str>, url: &str| {
-        let client = choice.open(url, false).and_then(Client::new);
-        let client = client.map(|client| client.with_interrupt(context.interrupt_flag()));
-        client.map(|client| Place { name: name.map(str::to_owned), client })
-    };
-    if choice.replicas.is_empty() {
-        let place = open(None, &choice.url)?;
-        return Ok(vec![place]);
+    let client = opening::store(context, choice, Expect::Anything)?;
+    let members = client.store().replicas().into_iter().flat_map(|replicas| replicas.set().members());
+    for (member, why) in members.filter_map(|member| Some((member, member.trouble()?))) {
+        context.output.warning(&format!("replica {} is left out: {why}", member.spec.name));
     }
-    let mut places = Vec::new();
-    let mut first_failure = None;
-    for spec in &choice.replicas {
-        match open(Some(&spec.name), &spec.url) {
-            Ok(place) => places.push(place),
-            Err(error) => {
-                let failure = Failure::from(&error);
-                context.output.warning(&format!("replica {} is left out: {}", spec.name, failure.message()));
-                first_failure.get_or_insert(failure);
-            }
-        }
-    }
-    match first_failure {
-        Some(failure) if places.is_empty() => Err(failure.context("no replica can be opened")),
-        _ => Ok(places),
-    }
-}
-
-/// The stores of a client that is already open.
-fn places_beneath(client: &Client) -> Result<Vec<Place>, StoreError> {
-    let Some(replicas) = client.store().replicas() else {
-        return Ok(vec![Place { name: None, client: client.clone() }]);
-    };
-    let open = replicas.set().members().iter().filter_map(|member| Some((member, member.store()?)));
-    open.map(|(member, store)| {
-        Ok(Place { name: Some(member.spec.name.clone()), client: Client::new(store)? })
-    })
-    .collect()
+    Ok(Place::all(&client, context.interrupt_flag())?)
 }
 
 /// The age up to which snapshots are protected: from the option, the configuration or the lock duration.
@@ -104,7 +74,7 @@ pub fn after_backup(
     client: &Client,
     report: &BackupReport,
 ) -> Result<bool, Failure> {
-    let places = places_beneath(client)?;
+    let places = Place::all(client, context.interrupt_flag())?;
     if places.iter().all(|place| place.policy().is_none()) {
         return Ok(true);
     }

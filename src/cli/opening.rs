@@ -14,7 +14,6 @@ use crate::base::secret::SecretText;
 use crate::base::time::Clock as _;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
-use crate::cli::replicas;
 use crate::cli::secrets::{PassphraseSource, TRIES};
 use crate::cli::settings::model::JobSettings;
 use crate::crypto::identities::{IdentitySet, unlock_file};
@@ -27,6 +26,7 @@ use crate::repo::keys::slots::export::{Exported, is_export};
 use crate::repo::objects::copies;
 use crate::repo::open::pin::Known;
 use crate::repo::open::prefetch::{self, Purpose};
+use crate::repo::open::stores::{ConnectError, Expect, connect, load_config};
 use crate::repo::open::{LocalPaths, OpenError, Repository, check_fingerprint};
 use crate::repo::snapshot::clock;
 use crate::store;
@@ -78,18 +78,23 @@ pub fn prompts() -> Arc<dyn Prompts> {
     Arc::new(TerminalPrompts)
 }
 
-/// The store of `choice`, or the set of its replicas; created if `create` is set.
-pub fn store(context: &Context, choice: &RepositoryChoice, create: bool) -> Result<Client, Failure> {
+/// The store of `choice`, or the set of its replicas.
+pub fn store(context: &Context, choice: &RepositoryChoice, expect: Expect<'_>) -> Result<Client, Failure> {
     context.limit_memory()?;
-    if !choice.replicas.is_empty() {
-        return replicas::open(context, choice, create);
-    }
-    let was_here = |location: &str| context.local_paths().is_ok_and(|paths| was_used(&paths, location));
-    let client = choice.open(&choice.url, create).and_then(Client::new).map_err(|error| match &error {
-        StoreError::NoStore { location } if was_here(location) => gone(location),
-        _ => another_users(&choice.url, &error).unwrap_or_else(|| Failure::from(&error)),
-    })?;
-    Ok(client.with_interrupt(context.interrupt_flag()))
+    let local = context.local_paths().ok();
+    let was_here = |location: &str| local.as_ref().is_some_and(|paths| was_used(paths, location));
+    connect(&choice.stores(), expect, local.as_ref(), context.interrupt_flag()).map_err(
+        |error| match &error {
+            ConnectError::Store(StoreError::NoStore { location }) if was_here(location) => gone(location),
+            ConnectError::Store(cause) => another_users(&choice.url, cause).unwrap_or_else(|| cause.into()),
+            error => error.into(),
+        },
+    )
+}
+
+/// One store of `choice` by itself, whatever it holds.
+pub fn single(context: &Context, choice: &RepositoryChoice, url: &str) -> Result<Client, Failure> {
+    Ok(connect(&choice.stores().only(url), Expect::Anything, None, context.interrupt_flag())?)
 }
 
 fn was_used(paths: &LocalPaths, location: &str) -> bool {
@@ -123,8 +128,8 @@ pub type LoadedConfig = Result<Config, ConfigError>;
 
 /// Opens the store or replica set of `choice`, and loads the repository's config.
 pub fn in_use(context: &Context, choice: &RepositoryChoice) -> Result<(Client, LoadedConfig), Failure> {
-    let client = store(context, choice, false)?;
-    let config = replicas::load_config(&client);
+    let client = store(context, choice, Expect::Repository)?;
+    let config = load_config(&client);
     Ok((client, config))
 }
 
@@ -318,9 +323,9 @@ fn chosen_for(
     role: Role,
     purpose: Purpose,
 ) -> Result<Repository, Failure> {
-    let client = store(context, choice, false)?;
+    let client = store(context, choice, Expect::Repository)?;
     prefetch::beside_config(&client, &paths.state, role);
-    let config = match replicas::load_config(&client) {
+    let config = match load_config(&client) {
         Ok(config) => config,
         Err(error) => return without_config(context, choice, client, paths, &error),
     };

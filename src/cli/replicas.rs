@@ -1,155 +1,39 @@
-//! Opens a replicated repository, and reports on the state of its replicas.
-//!
-//! A replica that is unresponsive, empty or holds a different repository is skipped with a warning.
+//! Reports on the state of a repository's replicas.
 
-use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::limits;
 use crate::base::monitor::{Interrupt, Silent};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{Failure, Outcome};
 use crate::maintain::collect;
-use crate::repo::config::site::{Site, recognise};
-use crate::repo::config::{Config, ConfigError};
-use crate::repo::layout::CONFIG_KEY;
 use crate::repo::objects::spare;
+use crate::repo::open::stores::FIRST_ANSWER_LIMIT;
 use crate::repo::remedy::Remedy;
 use crate::store::client::Client;
-use crate::store::error::StoreError;
-use crate::store::key::Key;
 use crate::store::replicas::breaker::State;
-use crate::store::replicas::meet::{Token, nothing_there};
 use crate::store::replicas::status::{ReplicaState, SetState};
-use crate::store::replicas::{FillContext, Opened, ReplicatedStore, Set, SetError};
-use crate::sys::file::create_private_dir;
+use crate::store::replicas::{FillContext, ReplicatedStore, Set};
 use crate::text::format;
 
 /// How long to wait for background work at the end of a command.
 const SETTLE_LIMIT: Duration = Duration::from_secs(10);
-/// How long to retry a replica that has not answered yet.
-const FIRST_ANSWER_LIMIT: Duration = Duration::from_secs(1);
+
 /// How long to wait for snapshots that another host may be storing right now.
 const COMMIT_GRACE: Duration = Duration::from_secs(2);
 /// How long a backup may spend on writes that replicas have missed.
 const DRAIN_LIMIT: Duration = Duration::from_secs(300);
-
-/// Opens a repository's replica set. With `create`, missing replicas are created.
-pub fn open(context: &Context, choice: &RepositoryChoice, create: bool) -> Result<Client, Failure> {
-    let client = open_all(context, choice, &|_| create)?;
-    if !create {
-        meet(&client, &[]);
-    }
-    Ok(client)
-}
-
-/// Excludes replicas that do not respond or do not hold this repository. Replicas named in `welcome` may be
-/// empty.
-pub fn meet(client: &Client, welcome: &[String]) {
-    let Ok(key) = Key::new(CONFIG_KEY) else { return };
-    let identity = |body: &Bytes| Some(Config::decode(body, CONFIG_KEY).ok()?.public.id.to_string());
-    let token = Token { key, max_bytes: limits::CONFIG_MAX_BYTES, identity };
-    let (unproven, usual) = client.with_replicas(|set| set.meet(&token, welcome)).unwrap_or_default();
-    for member in unproven {
-        let Some(store) = member.store() else { continue };
-        member.exclude(match recognise(client, &*store) {
-            Ok(Site::Foreign(program)) => format!("it holds a repository of {program}"),
-            Ok(Site::Occupied) => "its file `config` is not lifeboat's".into(),
-            Ok(Site::Repository(id)) if usual.as_ref().is_some_and(|usual| *usual != id.to_string()) => {
-                format!("it holds another repository, {id}")
-            }
-            // A bucket that does not exist is made when it is filled.
-            Ok(_) | Err(StoreError::NoStore { .. }) => continue,
-            Err(error) => Failure::from(&error).message().to_owned(),
-        });
-    }
-}
 
 /// `choice`, but giving up quickly on a replica that has never responded: the others can stand in for it.
 pub fn impatient(choice: &RepositoryChoice) -> RepositoryChoice {
     let mut quick = choice.clone();
     quick.tuning.first_answer_limit = FIRST_ANSWER_LIMIT;
     quick
-}
-
-/// Opens all replicas without checking their contents; `create` selects which ones to create.
-pub fn open_all(
-    context: &Context,
-    choice: &RepositoryChoice,
-    create: &dyn Fn(&str) -> bool,
-) -> Result<Client, Failure> {
-    let mut first_error: Option<StoreError> = None;
-    let mut opened = Vec::new();
-    let quick = impatient(choice);
-    for spec in &choice.replicas {
-        let store = quick.open(&spec.url, create(&spec.name)).map_err(|error| {
-            let why = match &error {
-                StoreError::NoStore { .. } => nothing_there(&spec.name),
-                error => Failure::from(error).message().to_owned(),
-            };
-            first_error.get_or_insert(error);
-            why
-        });
-        opened.push(Opened { spec: spec.clone(), store });
-    }
-    match first_error {
-        Some(error) if opened.iter().all(|one| one.store.is_err()) => {
-            return Err(Failure::from(&error).context("no replica can be opened"));
-        }
-        _ => {}
-    }
-    let failed = |error: SetError| {
-        let kind = match error {
-            SetError::Spec(_) => ErrorKind::Usage,
-            SetError::Queue(_) => ErrorKind::Failed,
-        };
-        Failure::of(kind, &error)
-    };
-    // `--as-of` only reads a past state, so it needs no write queues.
-    let queues = match choice.as_of {
-        Some(_) => None,
-        None => queue_dir(context, choice)?,
-    };
-    let set = ReplicatedStore::new(opened, choice.set, queues.as_deref()).map_err(failed)?;
-    Ok(Client::new(Arc::new(set))?.with_interrupt(context.interrupt_flag()))
-}
-
-/// The directory for the queues of a repository's replicas; `None` if the state directory cannot be used.
-fn queue_dir(context: &Context, choice: &RepositoryChoice) -> Result<Option<PathBuf>, Failure> {
-    let place = choice.replicas.first().map_or(choice.url.as_str(), |spec| spec.url.as_str());
-    let name = blake3::hash(place.as_bytes()).to_hex();
-    let dir = context.local_paths()?.state.join("replicas").join(&name[..16]);
-    if let Err(error) = create_private_dir(&dir) {
-        context.listener.warn(&format!(
-            "{error}: {}; run `lifeboat replica sync` to copy what a replica is missing",
-            error.source
-        ));
-        return Ok(None);
-    }
-    Ok(Some(dir))
-}
-
-/// Reads the config. If that copy is damaged, reads another replica's and repairs the damage.
-pub fn load_config(client: &Client) -> Result<Config, ConfigError> {
-    match Config::load(client) {
-        Err(ConfigError::Damaged { .. }) if client.store().replicas().is_some() => {
-            let location = client.location();
-            if let Ok(key) = Key::new(CONFIG_KEY) {
-                let is_good = |body: &Bytes| Config::decode(body, &location).is_ok();
-                // All copies are compared, because the slowest replica may have the newest.
-                client.heal(&key, limits::CONFIG_MAX_BYTES, &is_good);
-            }
-            Config::load(client)
-        }
-        loaded => loaded,
-    }
 }
 
 pub fn no_replicas() -> Failure {

@@ -19,6 +19,7 @@ use crate::health::record::{Record, Records};
 use crate::notify::event::Outcome;
 use crate::repo::hosts::notes::{self, Body, Duty, Trouble};
 use crate::repo::open::Repository;
+use crate::repo::open::stores::Expect;
 use crate::store::replicas::status::ReplicaState;
 use crate::store::ssh::ServerFacts;
 use crate::sys::clock::SystemClock;
@@ -71,7 +72,7 @@ pub fn after_backup(
             Reached::Open(open) if lacks_quorum(&open) => return Ok(()),
             // The store itself may be what has failed.
             Reached::Open(open) => {
-                let client = opening::store(context, &hasty(&choice), false)?;
+                let client = opening::store(context, &hasty(&choice), Expect::Repository)?;
                 let (config, keyring) = (open.config().clone(), open.keyring().clone());
                 Repository::from_parts(
                     client,

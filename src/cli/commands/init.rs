@@ -12,7 +12,8 @@ use crate::base::time::Clock as _;
 use crate::cli::commands::key::{read_recipients, slot_label};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::opening::{self, prompts, store};
+use crate::cli::opening;
+use crate::cli::opening::{prompts, store};
 use crate::cli::secrets::{OtherKeys, PassphraseSource, ask_new};
 use crate::crypto::recipients::{SlotRecipient, WORK_FACTOR_DEFAULT};
 use crate::maintain::lock::versions::is_ours;
@@ -20,6 +21,7 @@ use crate::repo::config::ConfigError;
 use crate::repo::init;
 use crate::repo::open::Repository;
 use crate::repo::open::pin::Known;
+use crate::repo::open::stores::Expect;
 use crate::store::Store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
@@ -105,7 +107,7 @@ fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Resul
         }
     };
     let names: Vec<_> = entries.flatten().map(|entry| entry.file_name()).collect();
-    refuse_used(&choice.open(url, false).and_then(Client::new)?)?;
+    refuse_used(&opening::single(context, choice, url)?)?;
     let is_litter = |name: &OsString| name.to_str().is_some_and(is_litter_file);
     match names.iter().find(|name| *name != "keys" && *name != "tmp" && !is_litter(name)) {
         None => Ok(()),
@@ -130,7 +132,7 @@ const NAMES_WAIT: Duration = Duration::from_millis(500);
 /// `repo::init`, which can explain how to recover them.
 fn check_bucket(url: &str, choice: &RepositoryChoice, context: &Context) -> Result<(), Failure> {
     let options = S3Options::parse(url.trim_start_matches("s3://")).map_err(Failure::usage)?;
-    let client = choice.open(url, false).and_then(Client::new)?.with_interrupt(context.interrupt_flag());
+    let client = opening::single(context, choice, url)?;
     match client.list(KEYS) {
         Ok(_) => refuse_used(&client)?,
         Err(StoreError::NoStore { .. }) => return Ok(()),
@@ -217,7 +219,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         }
         None => None,
     };
-    let client = store(context, &choice, true)?;
+    let client = store(context, &choice, Expect::Nothing)?;
     let model = model.as_ref().map(Repository::keyring);
     let (config, keyring) = init::create(model, &client, &recipients, &label, SystemClock.now(), &prompts())?;
     if !config.has_exclusive_create() {

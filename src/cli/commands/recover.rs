@@ -11,9 +11,7 @@ use crate::maintain::lock::extend::ObjectFailure;
 use crate::maintain::lock::{self, Place};
 use crate::maintain::recover::copy::{self, Copied};
 use crate::maintain::recover::{self, Change, Changed, Comparison, Recovered};
-use crate::store;
-use crate::store::client::Client;
-use crate::store::error::StoreError;
+use crate::repo::open::stores::{Expect, connect};
 use crate::text::{escape, format};
 
 /// Maximum number of objects listed by name without `--verbose`.
@@ -200,14 +198,13 @@ fn copy(
     places: &[Place],
     to: &str,
 ) -> Result<Copied, Failure> {
-    let failed = |error: StoreError| Failure::from(&error);
     let past = RepositoryChoice { as_of: context.global.as_of, ..choice.clone() };
     let spec = choice.replicas.iter().find(|spec| Some(&spec.name) == args.replica.as_ref());
     let past = match spec {
-        Some(spec) => past.open(&spec.url, false).and_then(Client::new).map_err(failed)?,
-        None => opening::store(context, &past, false)?,
+        Some(spec) => opening::single(context, &past, &spec.url)?,
+        None => opening::store(context, &past, Expect::Repository)?,
     };
-    let target = store::open(to, true, &choice.tuning).and_then(Client::new).map_err(failed)?;
+    let target = connect(&choice.stores().only(to), Expect::Nothing, None, context.interrupt_flag())?;
     if places.iter().any(|place| place.client.location() == target.location()) {
         return Err(
             Failure::usage("--to names the repository itself").hint("use --apply to bring it back in place")

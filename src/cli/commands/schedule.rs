@@ -12,6 +12,7 @@ use std::process;
 use std::time::Duration;
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::monitor::Interrupt;
 use crate::base::time::Clock as _;
 use crate::cli::commands::schedule::install::Place;
 use crate::cli::commands::schedule::tasks::{plain, tasks};
@@ -25,12 +26,12 @@ use crate::health::picture::{Problem, SCHEDULE, span};
 use crate::health::record::Records;
 use crate::notify::alarm::advice;
 use crate::notify::event::Outcome as EventOutcome;
+use crate::repo::config::config_key;
+use crate::repo::open::stores::{ConnectError, Expect, connect};
 use crate::schedule::files::{Scheduler, Task, WATCH};
 use crate::schedule::later::{POWER, is_metered, is_on_battery};
-use crate::store::client::Client;
 use crate::store::directory_of;
 use crate::store::error::StoreError;
-use crate::store::key::Key;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
 use crate::text::table::{Shrink, Table};
@@ -367,10 +368,10 @@ fn reason_to_wait(mut choice: RepositoryChoice, context: &Context) -> Option<&'s
     choice.tuning.first_answer_limit = Duration::from_secs(10);
     choice.tuning.notice = None;
     let is_away = |url: &String| {
-        let client = choice.open(url, false).and_then(Client::new);
-        let asked = client.and_then(|client| client.stat(&Key::new("config")?));
+        let client = connect(&choice.stores().only(url), Expect::Anything, None, &Interrupt::default());
+        let asked = client.and_then(|client| Ok(client.stat(&config_key())?));
         // Any response proves that the server is reachable; the command itself handles other errors.
-        matches!(asked, Err(StoreError::Io { .. }))
+        matches!(asked, Err(ConnectError::Store(StoreError::Io { .. })))
     };
     (!has_disk && remote.iter().all(is_away)).then_some("the repository cannot be reached")
 }

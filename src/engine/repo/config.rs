@@ -331,7 +331,7 @@ impl Config {
     }
 }
 
-pub(in crate::repo) fn config_key() -> Key {
+pub fn config_key() -> Key {
     // The constant is a valid key.
     Key::new(CONFIG_KEY).expect("a valid key")
 }

@@ -4,6 +4,7 @@
 
 pub mod pin;
 pub mod prefetch;
+pub mod stores;
 pub mod survey;
 
 use std::collections::HashMap;

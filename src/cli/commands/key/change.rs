@@ -9,10 +9,10 @@ use crate::cli::commands::key::{
 };
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
-use crate::cli::kits::Affected;
+use crate::cli::kits::{self, Affected};
 use crate::cli::opening::{self, Credentials, open_with, prompts, store};
+use crate::cli::replicas;
 use crate::cli::secrets::PassphraseSource;
-use crate::cli::{kits, replicas};
 use crate::repo::config::Config;
 use crate::repo::early::{self, SigningKeys};
 use crate::repo::keys::certificate::ANY_HOST;
@@ -20,6 +20,7 @@ use crate::repo::keys::revoke::revoke;
 use crate::repo::keys::rotate;
 use crate::repo::keys::slots::{NewSlot, change_recipient, check_removable, find_slot, remove_slot, repeat};
 use crate::repo::open::check_fingerprint;
+use crate::repo::open::stores::Expect;
 use crate::repo::snapshot;
 use crate::repo::validity::epoch_store;
 use crate::sys::clock::SystemClock;
@@ -172,7 +173,7 @@ pub fn rotate(context: &Context) -> CommandResult {
 /// Identity files are ignored, because the passphrase determines which slot to change.
 pub fn passwd(args: &PasswdArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
-    let client = store(context, &choice, false)?;
+    let client = store(context, &choice, Expect::Repository)?;
     let paths = context.local_paths()?;
     let config = Config::load(&client)?;
     let pinned = choice.fingerprint.as_deref();

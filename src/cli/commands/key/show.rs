@@ -17,6 +17,7 @@ use crate::repo::keys::slots::certificates::certificate_of;
 use crate::repo::keys::slots::export::export_text;
 use crate::repo::keys::slots::{SlotInfo, list_slots, slot_kind};
 use crate::repo::open::pin::Known;
+use crate::repo::open::stores::Expect;
 use crate::repo::open::{check_fingerprint, history_dir};
 use crate::repo::validity::epoch_store;
 use crate::store::client::Client;
@@ -42,7 +43,7 @@ struct Slot {
 /// `lifeboat key list`: lists the key slots. It only reads the store, and neither needs nor asks for a key.
 pub fn list(context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
-    let client = store(context, &choice, false)?;
+    let client = store(context, &choice, Expect::Repository)?;
     let config = Config::load(&client)?;
     let listed = list_slots(&client)?;
     let keyring = match open_if_possible(context, &choice, &client, &config) {
@@ -202,7 +203,7 @@ pub fn export(args: &ExportArgs, context: &Context) -> CommandResult {
 /// `lifeboat key trust`: pins the repository's fingerprint if it matches the argument.
 pub fn trust(args: &TrustArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
-    let client = store(context, &choice, false)?;
+    let client = store(context, &choice, Expect::Repository)?;
     let paths = context.local_paths()?;
     let config = Config::load(&client)?;
     let (found, location) = (config.fingerprint(), client.location());

@@ -1,6 +1,7 @@
 //! The part of `lifeboat repair` that concerns replicas: replaces bad copies, and copies what is missing.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use bytes::Bytes;
 
@@ -8,7 +9,7 @@ use crate::cli::commands::replica::heal::heal;
 use crate::cli::commands::replica::status;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::cli::replicas;
+use crate::cli::{opening, replicas};
 use crate::repo::config::site::{Site, recognise};
 use crate::repo::keys::slots::removal;
 use crate::repo::objects::{aside, spare};
@@ -53,7 +54,8 @@ fn equalise(
     let quick = replicas::impatient(&context.repository(None)?);
     // A replica that has only lost its config is no unmounted disk: its spare copy says what it holds.
     for member in members.iter().filter(|member| member.store().is_none()) {
-        if let Ok(store) = quick.open(&member.spec.url, false)
+        if let Ok(store) =
+            opening::single(context, &quick, &member.spec.url).map(|one| Arc::clone(one.store()))
             && recognise(client, &*store).is_ok_and(|site| site == Site::Repository(repository.id()))
         {
             member.include(store);

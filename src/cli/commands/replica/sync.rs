@@ -17,6 +17,7 @@ use crate::maintain::minority;
 use crate::repo::census::clearance::Clearance;
 use crate::repo::keys::slots::removal;
 use crate::repo::objects::spare;
+use crate::repo::open::stores::Expect;
 use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::store::replicas::compare::{Compared, Depth};
@@ -65,8 +66,7 @@ pub(super) fn run_with(
         return Err(Failure::usage(format!("there is no replica `{unknown}`"))
             .hint(format!("there are: {}", names.join(", "))));
     }
-    let client = replicas::open_all(context, choice, &|name| args.names.iter().any(|one| one == name))?;
-    replicas::meet(&client, &args.names);
+    let client = opening::store(context, choice, Expect::RepositoryToFill(&args.names))?;
     // Replay key slot removals first, so that the sync cannot copy removed slots back.
     for slot in removal::repeat(&client)? {
         context.output.note(&format!(

@@ -11,6 +11,7 @@ use crate::cli::kits::{self, Archive, Note};
 use crate::cli::opening;
 use crate::cli::secrets::OtherKeys;
 use crate::cli::settings::model::JobSettings;
+use crate::repo::open::stores::Expect;
 use crate::sys::file::absolute;
 
 /// The step that creates the kit; `None` if the last kit is valid, up to date and matches the options.
@@ -54,7 +55,7 @@ pub fn missing(args: &Args, answers: Option<&Answers>, context: &Context) -> Res
 /// This machine's last kit, if it still exists and `--kit` does not name another file.
 fn last(args: &Args, context: &Context) -> Option<(Note, Archive)> {
     let choice = context.other_repository(&Note::read(context)?.repository, &OtherKeys::default()).ok()?;
-    if let Ok(client) = opening::store(context, &choice, false) {
+    if let Ok(client) = opening::store(context, &choice, Expect::Repository) {
         kits::look_for_key(context, &client);
     }
     let note = Note::read(context)?;

@@ -15,6 +15,7 @@ use crate::repo::config::Config;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::contents::Contents;
 use crate::repo::open::Repository;
+use crate::repo::open::stores::{Expect, load_config};
 use crate::repo::wal::PREFIX;
 use crate::repo::wal::push::{self, Configured, Pushed, Receipts};
 use crate::store::error::StoreError;
@@ -97,9 +98,9 @@ fn unlocked(
     let text = text.map_err(|error| Failure::of(ErrorKind::Key, &error).hint(hint))?;
     let contents = Contents::decode(&text)
         .map_err(|_| Failure::new(ErrorKind::Key, format!("{name} is no key for archiving")).hint(hint))?;
-    let client = opening::store(context, choice, false)?;
+    let client = opening::store(context, choice, Expect::Repository)?;
     let config = match configured {
-        Configured::ByStore => replicas::load_config(&client)?,
+        Configured::ByStore => load_config(&client)?,
         Configured::ByKey => Config {
             created: contents.created,
             public: contents.public.clone(),

@@ -44,6 +44,24 @@ pub struct Place {
 }
 
 impl Place {
+    /// The stores of `client` that are in use, each by itself.
+    pub fn all(client: &Client, interrupt: &Interrupt) -> Result<Vec<Self>, StoreError> {
+        let Some(replicas) = client.store().replicas() else {
+            return Ok(vec![Self { name: None, client: client.clone() }]);
+        };
+        let open = replicas.set().members().iter().filter_map(|member| Some((member, member.store()?)));
+        open.map(|(member, store)| {
+            let client = Client::new(store)?.with_interrupt(interrupt);
+            Ok(Self { name: Some(member.spec.name.clone()), client })
+        })
+        .collect()
+    }
+
+    /// The store's name in messages.
+    pub fn title(&self) -> String {
+        self.name.clone().unwrap_or_else(|| self.client.location())
+    }
+
     /// The store's lock settings, if any.
     pub fn policy(&self) -> Option<LockPolicy> {
         self.client.store().vault()?.policy()

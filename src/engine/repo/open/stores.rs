@@ -1,0 +1,185 @@
+//! Connects to the store of a repository, or to the set of its replicas. [`connect`] is the only way.
+//!
+//! A replica that is unresponsive, empty or holds a different repository is left out, and says why.
+
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::base::error_kind::{ErrorKind, chain};
+use crate::base::limits;
+use crate::base::monitor::Interrupt;
+use crate::base::time::Timestamp;
+use crate::repo::config::site::{Site, recognise};
+use crate::repo::config::{Config, ConfigError, config_key};
+use crate::repo::layout::CONFIG_KEY;
+use crate::repo::open::LocalPaths;
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::replicas::meet::{Token, nothing_there};
+use crate::store::replicas::spec::{ReplicaSpec, SetOptions};
+use crate::store::replicas::{Opened, ReplicatedStore, SetError};
+use crate::store::tuning::Tuning;
+use crate::store::{self, Store};
+use crate::sys::error::SysError;
+use crate::sys::file::create_private_dir;
+use crate::text::format;
+
+/// How long to retry a replica that has not answered yet: the others can stand in for it.
+pub const FIRST_ANSWER_LIMIT: Duration = Duration::from_secs(1);
+
+/// Where a repository is, and how its stores are used.
+#[derive(Clone, Copy, Debug)]
+pub struct Stores<'a> {
+    /// The only store, unless there are `replicas`.
+    pub url: &'a str,
+    pub replicas: &'a [ReplicaSpec],
+    pub set: SetOptions,
+    pub tuning: &'a Tuning,
+    /// Shows the stores as they were at this time, read-only.
+    pub as_of: Option<Timestamp>,
+}
+
+/// What the caller expects to find.
+#[derive(Clone, Copy, Debug)]
+pub enum Expect<'a> {
+    /// The repository. Replicas that do not hold it are left out.
+    Repository,
+    /// The repository, but the replicas with these names may be empty, and are created.
+    RepositoryToFill(&'a [String]),
+    /// Nothing yet: every store is created.
+    Nothing,
+    /// Anything, as after an attack. Each store is waited for, and none is left out for what it holds.
+    Anything,
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum ConnectError {
+    #[error(transparent)]
+    Store(#[from] StoreError),
+    #[error("no replica can be opened")]
+    NoReplica(#[source] StoreError),
+    #[error(transparent)]
+    Set(#[from] SetError),
+}
+
+impl ConnectError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            ConnectError::Store(error) | ConnectError::NoReplica(error) => error.kind(),
+            ConnectError::Set(SetError::Spec(_)) => ErrorKind::Usage,
+            ConnectError::Set(SetError::Queue(_)) => ErrorKind::Failed,
+        }
+    }
+}
+
+/// A client of `stores`. Writes that a replica misses are queued below the state directory of `local`.
+pub fn connect(
+    stores: &Stores<'_>,
+    expect: Expect<'_>,
+    local: Option<&LocalPaths>,
+    interrupt: &Interrupt,
+) -> Result<Client, ConnectError> {
+    if stores.replicas.is_empty() {
+        let store = stores.one(stores.url, matches!(expect, Expect::Nothing), stores.tuning)?;
+        return Ok(Client::new(store)?.with_interrupt(interrupt));
+    }
+    let opened = open_replicas(stores, expect)?;
+    let writes = stores.as_of.is_none() && !matches!(expect, Expect::Anything);
+    let queues = local.filter(|_| writes).and_then(|local| queue_dir(&stores.replicas[0].url, local));
+    let set = ReplicatedStore::new(opened, stores.set, queues.as_deref())?;
+    let client = Client::new(Arc::new(set))?.with_interrupt(interrupt);
+    match expect {
+        Expect::Repository => meet(&client, &[]),
+        Expect::RepositoryToFill(names) => meet(&client, names),
+        Expect::Nothing | Expect::Anything => {}
+    }
+    Ok(client)
+}
+
+impl<'a> Stores<'a> {
+    /// Only the store at `url`, with the same options.
+    pub fn only(&self, url: &'a str) -> Self {
+        Self { url, replicas: &[], ..*self }
+    }
+
+    fn one(&self, url: &str, create: bool, tuning: &Tuning) -> Result<Arc<dyn Store>, StoreError> {
+        match self.as_of {
+            Some(time) => store::open_as_of(url, time, &format::rfc3339(time), tuning),
+            None => store::open(url, create, tuning),
+        }
+    }
+}
+
+fn open_replicas(stores: &Stores<'_>, expect: Expect<'_>) -> Result<Vec<Opened>, ConnectError> {
+    let mut tuning = stores.tuning.clone();
+    if !matches!(expect, Expect::Anything) {
+        tuning.first_answer_limit = FIRST_ANSWER_LIMIT;
+    }
+    let (mut opened, mut first_error) = (Vec::new(), None);
+    for spec in stores.replicas {
+        let create = match expect {
+            Expect::Nothing => true,
+            Expect::RepositoryToFill(names) => names.contains(&spec.name),
+            Expect::Repository | Expect::Anything => false,
+        };
+        let store = stores.one(&spec.url, create, &tuning).map_err(|error| {
+            let why = match &error {
+                StoreError::NoStore { .. } => nothing_there(&spec.name),
+                error => chain(error),
+            };
+            first_error.get_or_insert(error);
+            why
+        });
+        opened.push(Opened { spec: spec.clone(), store });
+    }
+    match first_error {
+        Some(error) if opened.iter().all(|one| one.store.is_err()) => Err(ConnectError::NoReplica(error)),
+        _ => Ok(opened),
+    }
+}
+
+/// The directory for the queues of the replicas that begin with `url`; `None` if it cannot be used.
+fn queue_dir(url: &str, local: &LocalPaths) -> Option<PathBuf> {
+    let dir = local.state.join("replicas").join(&blake3::hash(url.as_bytes()).to_hex()[..16]);
+    let warn = |error: &SysError| {
+        let advice = "run `lifeboat replica sync` to copy what a replica is missing";
+        local.listener.warn(&format!("{error}: {}; {advice}", error.source));
+    };
+    create_private_dir(&dir).inspect_err(warn).ok().map(|()| dir)
+}
+
+/// Excludes replicas that do not respond or do not hold this repository. Those in `welcome` may be empty.
+fn meet(client: &Client, welcome: &[String]) {
+    let identity = |body: &Bytes| Some(Config::decode(body, CONFIG_KEY).ok()?.public.id.to_string());
+    let token = Token { key: config_key(), max_bytes: limits::CONFIG_MAX_BYTES, identity };
+    let (unproven, usual) = client.with_replicas(|set| set.meet(&token, welcome)).unwrap_or_default();
+    for member in unproven {
+        let Some(store) = member.store() else { continue };
+        member.exclude(match recognise(client, &*store) {
+            Ok(Site::Foreign(program)) => format!("it holds a repository of {program}"),
+            Ok(Site::Occupied) => "its file `config` is not lifeboat's".into(),
+            Ok(Site::Repository(id)) if usual.as_ref().is_some_and(|usual| *usual != id.to_string()) => {
+                format!("it holds another repository, {id}")
+            }
+            // A bucket that does not exist is made when it is filled.
+            Ok(_) | Err(StoreError::NoStore { .. }) => continue,
+            Err(error) => chain(&error),
+        });
+    }
+}
+
+/// Reads the config. If that copy is damaged, reads another replica's and repairs the damage.
+pub fn load_config(client: &Client) -> Result<Config, ConfigError> {
+    match Config::load(client) {
+        Err(ConfigError::Damaged { .. }) if client.store().replicas().is_some() => {
+            let is_good = |body: &Bytes| Config::decode(body, &client.location()).is_ok();
+            // All copies are compared, because the slowest replica may have the newest.
+            client.heal(&config_key(), limits::CONFIG_MAX_BYTES, &is_good);
+            Config::load(client)
+        }
+        loaded => loaded,
+    }
+}
