@@ -27,9 +27,9 @@ use crate::repo::open::stores::Stores;
 use crate::repo::snapshot::choose::Skipped;
 use crate::schema::mistake::nearest;
 use crate::store::counters::Counters;
+use crate::store::place;
 use crate::store::replicas::spec::{PRIMARY, ReadPolicy, ReplicaSpec, Role, SetOptions};
 use crate::store::tuning::{Notice, Rates, Tuning};
-use crate::store::{Store, place};
 use crate::sys::{memory, signal, table, terminal};
 
 #[derive(Debug)]

@@ -1,33 +1,21 @@
 //! Reports on the state of a repository's replicas.
 
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
-use std::thread;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::monitor::{Interrupt, Silent};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{Failure, Outcome};
 use crate::maintain::collect;
-use crate::repo::objects::spare;
+use crate::maintain::replicas::catch_up;
 use crate::repo::open::stores::FIRST_ANSWER_LIMIT;
 use crate::repo::remedy::Remedy;
 use crate::store::client::Client;
-use crate::store::replicas::breaker::State;
 use crate::store::replicas::status::{ReplicaState, SetState};
-use crate::store::replicas::{FillContext, ReplicatedStore, Set};
+use crate::store::replicas::{ReplicatedStore, Set};
 use crate::text::format;
-
-/// How long to wait for background work at the end of a command.
-const SETTLE_LIMIT: Duration = Duration::from_secs(10);
-
-/// How long to wait for snapshots that another host may be storing right now.
-const COMMIT_GRACE: Duration = Duration::from_secs(2);
-/// How long a backup may spend on writes that replicas have missed.
-const DRAIN_LIMIT: Duration = Duration::from_secs(300);
 
 /// `choice`, but giving up quickly on a replica that has never responded: the others can stand in for it.
 pub fn impatient(choice: &RepositoryChoice) -> RepositoryChoice {
@@ -51,37 +39,10 @@ pub fn set_of(client: &Client) -> Result<&Arc<Set>, Failure> {
     client.store().replicas().map(ReplicatedStore::set).ok_or_else(no_replicas)
 }
 
-/// Brings replicas up to date after a backup, within a time limit, and returns their state.
-pub fn finish(client: &Client, interrupt: &Interrupt) -> Option<SetState> {
-    let set = client.store().replicas()?.set();
-    catch_up(client, interrupt, SETTLE_LIMIT, DRAIN_LIMIT);
-    client.with_replicas(|set| set.count_thin_snapshots());
-    if set.state().thin_snapshots > 0 {
-        thread::sleep(COMMIT_GRACE);
-        client.with_replicas(|set| set.count_thin_snapshots());
-    }
-    Some(set.state())
-}
-
-/// Waits up to `settling` for the writes that are under way, and works off the queues for up to `draining`.
-fn catch_up(client: &Client, interrupt: &Interrupt, settling: Duration, draining: Duration) {
-    let Some(set) = client.store().replicas().map(|replicas| replicas.set()) else { return };
-    client.ask_replicas(|set| set.settle(settling));
-    let until = Some(Instant::now() + draining);
-    let filling = FillContext { vouching: spare::VOUCHING, monitor: &Silent, interrupt, until };
-    for (at, member) in set.members().iter().enumerate() {
-        // A replica that still stalls or fails is left to `replica sync` and the next backup.
-        let is_well = member.state() == State::Closed && member.tails.load(Ordering::SeqCst) == 0;
-        if !member.queue.is_empty() && is_well {
-            client.with_replicas(|set| set.drain(at, &filling));
-        }
-    }
-}
-
-/// Like [`finish`], for a command that runs every few seconds: it lists nothing, and waits only briefly.
+/// Like [`catch_up::finish`], for a command that runs every few seconds: it lists nothing, and waits only briefly.
 pub fn linger(client: &Client, context: &Context) {
     let briefly = Duration::from_secs(2);
-    catch_up(client, context.interrupt_flag(), briefly, briefly);
+    catch_up::within(client, context.interrupt_flag(), briefly, briefly);
     let state = client.store().replicas().map(|replicas| replicas.set().state());
     warn(context, client, state.as_ref());
 }

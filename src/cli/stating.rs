@@ -16,6 +16,7 @@ use crate::cli::settings::model::{Job, JobSettings};
 use crate::cli::{fleet, notifying, opening, replicas, settings};
 use crate::health::exposure::{Exposure, Guard};
 use crate::health::record::{Record, Records};
+use crate::maintain::replicas::catch_up;
 use crate::notify::event::Outcome;
 use crate::repo::hosts::notes::{self, Body, Duty, Trouble};
 use crate::repo::open::Repository;
@@ -169,7 +170,7 @@ fn state(
         return Ok(());
     }
     let key = notes::write(client, keyring, (host, &listed), &Body::Statement { jobs: duties.clone() }, now)?;
-    replicas::finish(client, context.interrupt_flag());
+    catch_up::finish(client, context.interrupt_flag());
     // These types can always be serialised.
     let bytes = serde_json::to_vec(&Stated { key: key.to_string(), jobs: duties }).unwrap_or_default();
     // If this fails, the next run only says the same again.

@@ -22,16 +22,16 @@ use crate::cli::commands::backup::report::{dry_run, print_result};
 use crate::cli::commands::backup::task::{Task, chosen, system_contributor, task};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Deadline, Failure, Outcome};
-use crate::cli::fleet;
 use crate::cli::hooks::{self, Done};
 use crate::cli::notifying::{self, Activity};
 use crate::cli::protect::{self, Runners};
 use crate::cli::settings::model::{Job, JobSettings};
 use crate::cli::stating::{self, Reached};
 use crate::cli::values::{parse_host, parse_tag, parse_time};
-use crate::cli::{databases, disks, locks, logs, opening, replicas};
+use crate::cli::{databases, disks, fleet, locks, logs, opening, replicas};
 use crate::health::change::suspicion;
 use crate::health::record::{Figures, Record, Records};
+use crate::maintain::replicas::catch_up;
 use crate::notify::alarm::advice;
 use crate::notify::event::{Outcome as EventOutcome, Severity};
 use crate::repo::open::Repository;
@@ -380,7 +380,7 @@ fn back_up(
     let mut report = back_up_until_valid(args, context, &task, &repository, resolved, &engine)?;
     progress.finish();
     servers::warn(context, job, &mut report);
-    let state = replicas::finish(&client, interrupt);
+    let state = catch_up::finish(&client, interrupt);
     *figures = report::figures(&report, earlier(context, &task).as_ref(), state.as_ref());
     disks::remember(context, &context.repository(job)?);
     if report.faults > 0 {

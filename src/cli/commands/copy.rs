@@ -16,6 +16,7 @@ use crate::cli::secrets::OtherKeys;
 use crate::cli::values::parse_snapshot;
 use crate::cli::{opening, replicas};
 use crate::maintain::repair::lost_packs;
+use crate::maintain::replicas::catch_up;
 use crate::remake;
 use crate::remake::copy::{Copier, CopyResult};
 use crate::remake::error::RemakeError;
@@ -153,7 +154,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         .iter()
         .for_each(|error| context.read_past(&format!("not copied: {}", escape::text(&chain(error)))));
     remember_met(context, &indexed);
-    let state = if args.dry_run { None } else { replicas::finish(&client, interrupt) };
+    let state = if args.dry_run { None } else { catch_up::finish(&client, interrupt) };
     replicas::warn(context, &client, state.as_ref());
     // Report even after a failure, because some copies may have completed.
     let document = Document {

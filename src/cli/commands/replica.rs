@@ -1,7 +1,6 @@
 //! `lifeboat replica`: manages the stores of a repository that has several.
 
 mod former;
-pub mod heal;
 mod remove;
 pub mod status;
 mod sync;

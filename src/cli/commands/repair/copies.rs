@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use crate::cli::commands::replica::heal::heal;
 use crate::cli::commands::replica::status;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::{opening, replicas};
+use crate::maintain::replicas::heal::heal;
 use crate::repo::config::site::{Site, recognise};
 use crate::repo::keys::slots::removal;
 use crate::repo::objects::{aside, spare};
@@ -64,7 +64,14 @@ fn equalise(
     let mut keep = |key: &Key, bad: &Bytes| {
         aside::keep_body(repository, key, bad).map(|kept| copies.kept_aside.push(kept)).is_ok()
     };
-    copies.replaced = heal(context, repository, Depth::Metadata, is_dry_run, &mut keep)?.repaired;
+    copies.replaced = heal(
+        repository,
+        Depth::Metadata,
+        is_dry_run,
+        (&context.output.progress(), context.interrupt()?),
+        &mut keep,
+    )?
+    .repaired;
     if !is_dry_run {
         // Otherwise a removed key slot could be copied back.
         removal::repeat(client)?;

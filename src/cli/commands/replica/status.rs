@@ -3,13 +3,13 @@
 use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::monitor::{Event, Monitor as _};
 use crate::base::role::Role;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
-use crate::maintain::minority;
+use crate::maintain::replicas::heal;
+use crate::maintain::replicas::minority;
 use crate::repo::census::clearance::Clearance;
 use crate::store::client::Client;
 use crate::store::replicas::compare::{Compared, Comparison, Depth};
@@ -130,15 +130,9 @@ pub fn compare_and_clear(
     client: &Client,
     depth: Depth,
 ) -> Result<(Comparison, Option<Clearance>), Failure> {
+    replicas::set_of(client)?;
     let interrupt = context.interrupt()?;
-    let progress = context.output.progress();
-    progress.event(Event::Stage("comparing"));
-    let compared = client.with_replicas(|set| set.compare(depth, &progress, interrupt));
-    progress.finish();
-    if interrupt.is_set() {
-        return Err(Failure::new(ErrorKind::Interrupted, "interrupted while replicas were compared"));
-    }
-    let mut compared = compared.ok_or_else(replicas::no_replicas)?;
+    let mut compared = heal::compare(client, depth, &context.output.progress(), interrupt)?;
     let (extra, mut clearance) = (compared.extra(), None);
     if extra
         .iter()

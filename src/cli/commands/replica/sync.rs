@@ -5,15 +5,16 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use crate::base::error_kind::{ErrorKind, chain};
-use crate::base::monitor::{Event, Monitor as _};
+use crate::base::monitor::Event;
+use crate::base::monitor::Monitor as _;
 use crate::base::role::Role;
-use crate::cli::commands::replica::heal::{Healed, heal};
 use crate::cli::commands::replica::{SyncArgs, status};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
-use crate::maintain::minority;
+use crate::maintain::replicas::heal::{Healed, heal};
+use crate::maintain::replicas::minority;
 use crate::repo::census::clearance::Clearance;
 use crate::repo::keys::slots::removal;
 use crate::repo::objects::spare;
@@ -77,7 +78,14 @@ pub(super) fn run_with(
     let mut synced = sync(args, context, &client)?;
     let healed = if args.deep {
         let repository = opening::repository(context, None, Role::Restorer)?;
-        heal(context, &repository, Depth::Contents, false, &mut |_, _| true)?
+
+        heal(
+            &repository,
+            Depth::Contents,
+            false,
+            (&context.output.progress(), context.interrupt()?),
+            &mut |_, _| true,
+        )?
     } else {
         Healed::default()
     };

@@ -7,7 +7,7 @@ use crate::base::error_kind::chain;
 use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
-use crate::maintain::minority;
+use crate::maintain::replicas::minority;
 use crate::repo::remedy::Remedy;
 use crate::store::ObjectMeta;
 use crate::store::client::Client;

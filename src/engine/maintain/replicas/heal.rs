@@ -7,17 +7,16 @@ use serde::Serialize;
 
 use crate::base::ids::{ChunkKind, PackName};
 use crate::base::limits;
-use crate::cli::commands::replica::status;
-use crate::cli::context::Context;
-use crate::cli::exit::Failure;
+use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::index::rows::PackRow;
+use crate::maintain::collect::error::CollectError;
 use crate::pack::reader::is_meta_name;
 use crate::repo::objects::copies::{Verdict, verdict};
 use crate::repo::objects::spare;
 use crate::repo::open::Repository;
 use crate::store::client::Client;
 use crate::store::key::Key;
-use crate::store::replicas::compare::Depth;
+use crate::store::replicas::compare::{Comparison, Depth};
 
 /// Why an object could not be repaired.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -46,17 +45,17 @@ pub struct Healed {
 /// Compares the copies to this `depth`, and replaces bad ones with good ones; packs need a restorer's key.
 /// Each bad copy is first handed to `keep`, which returns false if it must not be replaced.
 pub fn heal(
-    context: &Context,
     repository: &Repository,
     depth: Depth,
     is_dry_run: bool,
+    (monitor, interrupt): (&dyn Monitor, &Interrupt),
     keep: &mut dyn FnMut(&Key, &Bytes) -> bool,
-) -> Result<Healed, Failure> {
+) -> Result<Healed, CollectError> {
     let indexed = repository.clone().load_index()?;
     let client = indexed.repository().client();
     let packs: HashMap<PackName, PackRow> =
         indexed.index().packs().into_iter().map(|row| (row.name, row)).collect();
-    let comparison = status::compare(context, client, depth)?;
+    let comparison = compare(client, depth, monitor, interrupt)?;
     let uneven: BTreeSet<&String> =
         comparison.replicas.iter().flat_map(|one| one.different.iter().chain(&one.unreadable)).collect();
     let mut healed = Healed::default();
@@ -85,6 +84,18 @@ pub fn heal(
         }
     }
     Ok(healed)
+}
+
+/// Compares the replicas of `client` to this `depth`. A single store has nothing to compare.
+pub fn compare(
+    client: &Client,
+    depth: Depth,
+    monitor: &dyn Monitor,
+    interrupt: &Interrupt,
+) -> Result<Comparison, CollectError> {
+    monitor.event(Event::Stage("comparing"));
+    let compared = client.with_replicas(|set| set.compare(depth, monitor, interrupt));
+    if interrupt.is_set() { Err(CollectError::Interrupted) } else { Ok(compared.unwrap_or_default()) }
 }
 
 /// The contents of `key` according to each of its intact spare copies.
