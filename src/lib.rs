@@ -3,6 +3,7 @@
 pub mod cli;
 pub mod drill;
 pub mod health;
+pub mod job;
 pub mod notify;
 pub mod plan;
 pub mod rescue;

@@ -7,7 +7,6 @@ use std::cell::{Cell, OnceCell, RefCell};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Duration;
 
 use crate::base::budget::Budget;
 use crate::base::error_kind::ErrorKind;
@@ -22,6 +21,7 @@ use crate::cli::settings;
 use crate::cli::settings::hours;
 use crate::cli::settings::model::{JobSettings, Settings};
 use crate::cli::settings::repository::RepositorySettings;
+use crate::maintain::lock::windows::Windows;
 use crate::repo::open::LocalPaths;
 use crate::repo::open::stores::Stores;
 use crate::repo::snapshot::choose::Skipped;
@@ -74,10 +74,7 @@ pub struct RepositoryChoice {
     pub warm_up_command: Option<String>,
     /// View the stores as they were at this time.
     pub as_of: Option<Timestamp>,
-    /// The locks of snapshots younger than this are renewed.
-    pub lock_window: Option<Duration>,
-    /// The locks of evidence younger than this are renewed.
-    pub lock_evidence: Option<Duration>,
+    pub windows: Windows,
 }
 
 impl Context {
@@ -251,8 +248,7 @@ impl Context {
             name: Some(name.to_owned()),
             fingerprint: repository.fingerprint.clone(),
             replicas: replicas(repository),
-            lock_window: repository.lock_window,
-            lock_evidence: repository.lock_evidence,
+            windows: Windows { snapshots: repository.lock_window, evidence: repository.lock_evidence },
             warm_up_command: repository.warm_up_command.clone(),
             set: SetOptions {
                 write_quorum: repository.write_quorum,

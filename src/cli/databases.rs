@@ -1,4 +1,4 @@
-//! Turns `[[job.NAME.database]]` into contributors: reads passwords and looks up accounts.
+//! Turns `[[job.NAME.database]]` into a job's dumps: reads passwords and looks up accounts.
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::secret::SecretText;
@@ -7,55 +7,34 @@ use crate::cli::exit::Failure;
 use crate::cli::secrets::{self, PassphraseSource};
 use crate::cli::settings::database::DatabaseSettings;
 use crate::cli::settings::model::JobSettings;
-use crate::repo::snapshot::attachment::{Attachment, ContributeError, Contributor, Necessity, Sink, is_name};
+use crate::job::dumps::Dump;
+use crate::repo::snapshot::attachment::{Necessity, is_name};
 use crate::sys::meta::owners::account;
 use crate::system::database::client::Source;
 use crate::system::database::container::{Found, Inside};
-use crate::system::database::contributor;
 use crate::system::database::spec::{DatabaseSpec, Engine, Server};
 
-pub fn contributors(job: &JobSettings, context: &Context) -> Result<Vec<Box<dyn Contributor>>, Failure> {
-    let interrupt = context.interrupt()?;
-    let contributor = |settings: &DatabaseSettings| -> Result<Box<dyn Contributor>, Failure> {
+pub fn dumps(job: &JobSettings, context: &Context) -> Result<Vec<Dump>, Failure> {
+    let dump = |settings: &DatabaseSettings| -> Result<Dump, Failure> {
         let engine = engine(settings)?;
         match spec(settings, engine) {
             Ok(mut spec) => {
                 spec.scratch = context.environment.path("TMPDIR").unwrap_or(spec.scratch);
-                Ok(contributor(&spec, interrupt))
+                Ok(Dump::Ready(Box::new(spec)))
             }
             Err(failure) if is_optional(settings) && failure.kind() != ErrorKind::Interrupted => {
-                let attachment = DatabaseSpec::new(&settings.name, engine).attachment();
-                Ok(Box::new(Unreachable { attachment, why: failure.message().to_owned() }))
+                let attachment = Box::new(DatabaseSpec::new(&settings.name, engine).attachment());
+                Ok(Dump::Unreachable { attachment, why: failure.message().to_owned() })
             }
             Err(failure) => Err(failure),
         }
     };
-    job.database.iter().map(contributor).collect()
+    job.database.iter().map(dump).collect()
 }
 
 /// The server of `settings`, for a command that talks to it.
 pub fn source(settings: &DatabaseSettings, context: &Context) -> Result<Source, Failure> {
     Ok(Source { spec: spec(settings, engine(settings)?)?, interrupt: context.interrupt()?.clone() })
-}
-
-/// A database with `required = false` whose password or account is missing: the backup continues without it.
-struct Unreachable {
-    attachment: Attachment,
-    why: String,
-}
-
-impl Contributor for Unreachable {
-    fn attachment(&self) -> Attachment {
-        self.attachment.clone()
-    }
-
-    fn necessity(&self) -> Necessity {
-        Necessity::Wanted
-    }
-
-    fn contribute(&mut self, _: &mut Attachment, _: &mut dyn Sink) -> Result<(), ContributeError> {
-        Err(ContributeError(self.why.clone()))
-    }
 }
 
 fn is_optional(settings: &DatabaseSettings) -> bool {

@@ -96,9 +96,9 @@ impl Failure {
         }
     }
 
-    /// A failure of the job `name`; `what` continues the sentence "job NAME".
-    pub fn of_job(kind: ErrorKind, name: &str, what: &str) -> Self {
-        Self { names_job: true, ..Self::new(kind, format!("job {name} {what}")) }
+    /// Notes that the message begins with the job that failed.
+    pub fn naming_job(self) -> Self {
+        Self { names_job: true, ..self }
     }
 
     /// Makes the message begin with the job `name`.

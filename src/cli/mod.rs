@@ -1,4 +1,4 @@
-//! Floor 9: the command line. Only this floor reads the environment and ends the process.
+//! Floor 10: the command line. Only this floor reads the environment and ends the process.
 //!
 //! The flags (`args`) are merged with the environment and the configuration (`context`), and a module in
 //! `commands` turns them into calls to the lower floors. Every exit path goes through `exit`. The CLI is part
@@ -24,7 +24,6 @@ pub mod guarding;
 pub mod guides;
 pub mod health;
 pub mod hints;
-mod hooks;
 mod joining;
 pub mod kits;
 pub mod locks;
@@ -38,7 +37,6 @@ mod other_tools;
 pub mod output;
 mod plain_manual;
 pub mod progress;
-mod protect;
 mod published;
 pub mod replicas;
 mod scratch;

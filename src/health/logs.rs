@@ -10,12 +10,19 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::base::time::Timestamp;
+use crate::base::error_kind::ErrorKind;
+use crate::base::time::{Clock as _, Timestamp};
 use crate::health::goals::{backup_command, remote_command};
 use crate::health::kind::Kind;
 use crate::health::picture::{Goal, JobHealth, LogHealth, Problem, ago, span};
-use crate::repo::wal::base::Span;
-use crate::repo::wal::push::waiting;
+use crate::repo::open::Repository;
+use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::wal::base::{Span, has_window};
+use crate::repo::wal::error::WalError;
+use crate::repo::wal::log::Log;
+use crate::repo::wal::push::{marked, waiting};
+use crate::repo::wal::window;
+use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded, remove_if_present};
 use crate::text::format;
@@ -140,4 +147,74 @@ impl LogHealth {
             lag.unwrap_or_default()
         )
     }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum LogError {
+    #[error(transparent)]
+    Log(#[from] WalError),
+    #[error(transparent)]
+    Note(#[from] SysError),
+}
+
+impl LogError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            LogError::Log(error) => error.kind(),
+            LogError::Note(error) => error.kind(),
+        }
+    }
+}
+
+pub fn new_note(title: &str, (host, job): (&str, &str), name: &str) -> Note {
+    let (job, name, host, repository) = (job.into(), name.into(), host.into(), title.into());
+    Note { health: LogHealth { job, name, host, repository, ..LogHealth::default() }, ..Note::default() }
+}
+
+/// Looks at the log that the bases of `note` belong to, and saves what is found.
+pub fn look(mut note: Note, repository: &Repository, state: &Path) -> Result<(), LogError> {
+    let (Some(newest), now) = (note.bases.last().copied(), SystemClock.now()) else { return Ok(()) };
+    note.bases.retain(|base| base.system == newest.system);
+    // Read before the listing: whatever the server counts as archived must be there, and at once.
+    let marks = |dir: &Path| marked(dir, newest.system, (newest.timeline, newest.end), &[".done"]);
+    let archived = note.directory.as_deref().map(marks).unwrap_or_default();
+    let log = Log::load(repository, newest.system)?.with_lines_of(&note.bases);
+    let mut reach = window::reach(&log, &note.bases, now);
+    reach.gaps.retain(|(gap, _)| gap.is_settled(now));
+    let needed = window::needed(&log, &note.bases, now);
+    note.bases.retain(|base| *base == newest || needed.iter().any(|one| one.bases.contains(base)));
+    note.health = LogHealth {
+        asked: now,
+        timeline: reach.timeline,
+        from: reach.from,
+        until: reach.until,
+        is_broken: reach.gaps.iter().any(|(_, is_passed)| !is_passed),
+        gaps: reach.gaps.into_iter().map(|(gap, _)| gap.name).collect(),
+        ..note.health
+    };
+    if let Some(lost) = archived.into_iter().find(|name| !log.has(name)) {
+        note.health.is_broken = true;
+        if !note.health.gaps.contains(&lost) {
+            note.health.gaps.push(lost);
+        }
+    }
+    Ok(note.save(state)?)
+}
+
+/// Notes the base backups among the `attachments` of a backup that `host` has just made for `job`.
+pub fn after_backup(
+    state: &Path,
+    (repository, title): (&Repository, &str),
+    (host, job): (&str, &str),
+    attachments: &[Attachment],
+) -> Result<(), LogError> {
+    for dump in attachments.iter().filter(|dump| has_window(dump)) {
+        let Some(span) = Span::of(dump, SystemClock.now()) else { continue };
+        let new = new_note(title, (host, job), &dump.name);
+        let mut note = Note::list(state).into_iter().find(|known| known.key() == new.key()).unwrap_or(new);
+        note.directory = dump.details.get("data_directory").map(Into::into);
+        note.bases.push(span);
+        look(note, repository, state)?;
+    }
+    Ok(())
 }

@@ -23,7 +23,7 @@ const FLOORS: &[&[&str]] = &[
     &["backup", "browse", "restore", "system", "maintain", "mount"],
     &["runbook", "plan", "remake"],
     &["health", "rescue"],
-    &["drill"],
+    &["drill", "job"],
     &["cli"],
 ];
 

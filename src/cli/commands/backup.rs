@@ -1,9 +1,8 @@
 //! `lifeboat backup`: takes a snapshot.
 
-mod compose;
+mod caller;
 pub mod excludes;
 mod report;
-pub mod servers;
 mod task;
 
 use std::ffi::OsString;
@@ -11,42 +10,29 @@ use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::backup::error::BackupError;
-use crate::backup::prepare::{Resolved, prepare};
-use crate::backup::report::BackupReport;
-use crate::backup::{Context as BackupContext, run};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::{Clock as _, Timestamp};
+use crate::cli::commands::backup::caller::CommandLine;
 use crate::cli::commands::backup::excludes::ExcludeArgs;
-use crate::cli::commands::backup::report::{dry_run, print_result};
-use crate::cli::commands::backup::task::{Task, chosen, system_contributor, task};
+use crate::cli::commands::backup::report::dry_run;
+use crate::cli::commands::backup::task::chosen;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Deadline, Failure, Outcome};
-use crate::cli::hooks::{self, Done};
 use crate::cli::notifying::{self, Activity};
-use crate::cli::protect::{self, Runners};
-use crate::cli::settings::model::{Job, JobSettings};
-use crate::cli::stating::{self, Reached};
+use crate::cli::settings::model::Job;
 use crate::cli::values::{parse_host, parse_tag, parse_time};
-use crate::cli::{databases, disks, fleet, locks, logs, opening, replicas};
-use crate::health::change::suspicion;
-use crate::health::record::{Figures, Record, Records};
-use crate::maintain::replicas::catch_up;
+use crate::cli::{fleet, stating};
+use crate::health::record::Records;
+use crate::job::caller::Caller as _;
+use crate::job::hooks;
+use crate::job::run::{Reserved, back_up, complete, resolve};
 use crate::notify::alarm::advice;
 use crate::notify::event::{Outcome as EventOutcome, Severity};
-use crate::repo::open::Repository;
-use crate::repo::open::prefetch::Purpose;
-use crate::repo::snapshot::attachment::Contributor;
 use crate::sys::clock::SystemClock;
-use crate::sys::file::create_private_dir;
-use crate::sys::lock::{Lock, LockError, holder};
 use crate::text::escape;
 
 /// How long an interrupted backup may take to finish its uploads.
 const UPLOAD_GRACE: Duration = Duration::from_secs(15);
-
-/// Maximum number of warnings quoted in the alarm for an incomplete backup.
-const WARNINGS_QUOTED: usize = 10;
 
 /// Take a snapshot of files, or of a program's output
 ///
@@ -248,10 +234,12 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 
 /// Runs one job with its hooks, or backs up the typed paths, and sends notifications about the result.
 fn run_one(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResult {
-    let _lock = match job.map(|(name, _)| lock_job(context, name)).transpose() {
-        Err(failure) if failure.kind() == ErrorKind::Busy => return Err(failure),
-        lock => lock.map_err(|failure| job.map_or(failure.clone(), |job| hooks::failed(job, failure)))?,
+    let typed = job.map(task::typed);
+    let reserve = |job| match context.state_dir().and_then(|state| Ok(Reserved::new(job, &state)?)) {
+        Err(failure) if failure.kind() != ErrorKind::Busy => Err(hooks::failed(job, failure)),
+        reserved => reserved,
     };
+    let reserved = typed.as_ref().map(reserve).transpose()?;
     let mut activity = activity(context, job);
     let is_elsewhere = activity.as_ref().is_some_and(|activity| activity.recorded_as.is_some());
     let _running = job.filter(|_| !is_elsewhere).and_then(|(name, _)| {
@@ -261,20 +249,19 @@ fn run_one(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResul
     if let Some(activity) = &activity {
         notifying::begun(context, activity);
     }
-    let (mut figures, mut found) = (Figures::default(), String::new());
-    let mut reached = Reached::default();
-    let mut work = || back_up(args, context, job, (&mut figures, &mut found), &mut reached);
-    let result = match job {
-        Some(job) => hooks::around(context, job, work),
+    let caller = CommandLine::new(args, context, job)?;
+    let done = match &reserved {
+        Some(job) => job.run(&caller),
         None => {
             // Force an exit after an interrupt: reading a dead mount may hang, and there is nothing to undo.
             let interrupted = ErrorKind::Interrupted.exit_status();
             let _deadline = Deadline::start(context.interrupt_flag(), UPLOAD_GRACE, interrupted);
-            work().map(|done| done.outcome)
+            back_up(&caller)
         }
     };
+    let result = done.map(|done| done.shortfall().map_or(Outcome::Done, Outcome::Told));
     if let Some(activity) = &mut activity {
-        (activity.figures, activity.found) = (figures, found);
+        (activity.figures, activity.found) = caller.findings.take();
         raise_suspicion(context, activity);
         // The job's recipients hear of a failure wherever it was meant to go.
         activity.job =
@@ -282,7 +269,7 @@ fn run_one(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResul
         notifying::ended(context, activity, &result);
     }
     if let Some(job) = job.filter(|_| !is_elsewhere && !context.interrupt_flag().is_set()) {
-        stating::after_backup(context, job, args.host.as_ref(), reached, result.is_err());
+        stating::after_backup(context, job, args.host.as_ref(), caller.reached.take(), result.is_err());
     }
     result
 }
@@ -301,25 +288,6 @@ fn raise_suspicion(context: &Context, activity: &Activity) {
         format!("{text}\nThe snapshot is marked; the last one before the mark may be the last good one.");
     let command = format!("lifeboat snapshots --job {}", escape::shell(&activity.name));
     notifying::tell(context, &alarm, EventOutcome::Notice, &advice(&text, &command));
-}
-
-/// The job's record of earlier backups. Ad hoc backups often have different sources, so they are not
-/// compared.
-fn earlier(context: &Context, task: &Task<'_>) -> Option<Record> {
-    Records::open(&context.state_dir().ok()?).load("backup", task.job?.0)
-}
-
-/// Prevents concurrent runs of a job: one might stop an application that the other is about to start.
-fn lock_job(context: &Context, name: &str) -> Result<Lock, Failure> {
-    let directory = context.state_dir()?.join("jobs");
-    create_private_dir(&directory)?;
-    let file = blake3::hash(name.as_bytes()).to_hex()[..32].to_owned();
-    Lock::acquire(&directory.join(format!("{file}.lock"))).map_err(|error| match error {
-        LockError::Busy { pid, .. } => {
-            Failure::of_job(ErrorKind::Busy, name, &format!("is already running ({})", holder(pid)))
-        }
-        error => error.into(),
-    })
 }
 
 /// The activity for notifications: named after the job, or else after the repository.
@@ -343,112 +311,8 @@ fn activity(context: &Context, job: Option<Job<'_>>) -> Option<Activity> {
     Some(Activity { name: name.to_owned(), matter: apart.clone(), recorded_as: apart, ..activity })
 }
 
-/// Resolves the sources and adds the attachments.
-fn resolve(args: &Args, context: &Context, task: &Task<'_>) -> Result<Resolved, Failure> {
-    let attached = attachments(args, context, task.job.map(|(_, job)| job))?;
-    let mut resolved = prepare(&task.options).and_then(|resolved| resolved.attach(attached))?;
-    if let Some(before) = earlier(context, task) {
-        resolved.judge = Some(Box::new(move |counts| suspicion(&before, counts).map(|(sign, _)| sign)));
-    }
-    Ok(resolved)
-}
-
 fn preview(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResult {
-    let task = task(args, context, job)?;
-    dry_run(context, &task, resolve(args, context, &task)?)
-}
-
-fn back_up(
-    args: &Args,
-    context: &Context,
-    job: Option<Job<'_>>,
-    (figures, found): (&mut Figures, &mut String),
-    reached: &mut Reached,
-) -> Result<Done, Failure> {
-    let task = task(args, context, job)?;
-    let resolved = resolve(args, context, &task)?;
-    let interrupt = context.interrupt()?;
-    let job = job.map(|(_, job)| job);
-    *reached = Reached::Refused;
-    let repository = opening::repository_for(context, job, Purpose::Backup)?;
-    *reached = Reached::Open(Box::new(repository.clone()));
-    let client = repository.client().clone();
-    let progress = context.output.progress();
-    let buckets = context.repository(job)?.replicas.iter().filter(|one| one.url.starts_with("s3://")).count();
-    progress.watch_traffic(&context.counters, buckets as u64);
-    let engine = BackupContext { monitor: &progress, interrupt, clock: &SystemClock };
-    let mut report = back_up_until_valid(args, context, &task, &repository, resolved, &engine)?;
-    progress.finish();
-    servers::warn(context, job, &mut report);
-    let state = catch_up::finish(&client, interrupt);
-    *figures = report::figures(&report, earlier(context, &task).as_ref(), state.as_ref());
-    disks::remember(context, &context.repository(job)?);
-    if report.faults > 0 {
-        *found = report.warnings[..report.warnings.len().min(WARNINGS_QUOTED)].join("\n");
-    }
-    replicas::warn(context, &client, state.as_ref());
-    if let Some((name, _)) = task.job {
-        let title = context.repository(job)?.title();
-        let place = (&repository, title.as_str());
-        if let Err(failure) = logs::after_backup(context, place, (&report.host, name), &report.attachments) {
-            context.output.warning(&format!("`lifeboat status` cannot show the log: {}", failure.message()));
-        }
-    }
-    let is_locked = locks::after_backup(context, job, &client, &report)?;
-    print_result(context, &task, &report, state.as_ref())?;
-    let outcome = match report.faults {
-        0 if !is_locked => Outcome::Told(ErrorKind::Objective),
-        0 => replicas::outcome(state.as_ref()),
-        _ => Outcome::Told(ErrorKind::Partial),
-    };
-    Ok(Done { outcome, snapshot: report.snapshot.to_string() })
-}
-
-/// Backs up, and starts over if a garbage collection has invalidated the backup.
-fn back_up_until_valid(
-    args: &Args,
-    context: &Context,
-    task: &Task<'_>,
-    repository: &Repository,
-    resolved: Resolved,
-    engine: &BackupContext<'_>,
-) -> Result<BackupReport, Failure> {
-    let mut first = Some(resolved);
-    crate::backup::restart::until_valid(&task.options, engine, || {
-        let resolved = first.take().map_or_else(|| resolve(args, context, task), Ok)?;
-        protected(context, task, repository.clone(), resolved, engine)
-    })
-}
-
-/// Runs the backup inside the job's `Protection`. The outer error comes from setting up the protection, the
-/// inner error from the backup.
-fn protected(
-    context: &Context,
-    task: &Task<'_>,
-    repository: Repository,
-    resolved: Resolved,
-    engine: &BackupContext<'_>,
-) -> Result<Result<BackupReport, BackupError>, Failure> {
-    let Some(job) = task.job else {
-        return Ok(run::backup(repository, &task.options, resolved, engine));
-    };
-    let runners = Runners::new(job.0, engine.interrupt);
-    let (resolved, protection) = protect::begin(context, job, repository.state_dir(), resolved, &runners)?;
-    let result = run::backup(repository, &task.options, resolved, engine);
-    protection.end(context);
-    Ok(result)
-}
-
-/// The attachments of the snapshot: the job's databases, and the system's state.
-fn attachments(
-    args: &Args,
-    context: &Context,
-    job: Option<&JobSettings>,
-) -> Result<Vec<Box<dyn Contributor>>, Failure> {
-    let mut attached = match job {
-        Some(job) => databases::contributors(job, context)?,
-        None => Vec::new(),
-    };
-    attached.extend(system_contributor(args, job, context)?);
-    Ok(attached)
+    let caller = CommandLine::new(args, context, job)?;
+    let work = complete(caller.work()?)?;
+    dry_run(context, job, &work.options, resolve(&work, &caller)?)
 }

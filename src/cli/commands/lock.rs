@@ -174,7 +174,7 @@ pub fn status(context: &Context) -> CommandResult {
     let rows: Result<Vec<Row>, StoreError> = places.iter().map(look).collect();
     let rows = rows?;
     if context.output.json {
-        let window_seconds = locks::window(None, &choice, &places).as_secs();
+        let window_seconds = locks::ages(None, &choice, &places).snapshots.as_secs();
         let document = object! { schema: "lifeboat.lock-status/1", window_seconds, stores: rows };
         return context.output.document(&document);
     }

@@ -291,7 +291,7 @@ fn row<'a>(place: &'a Place, comparison: &'a Comparison, done: Option<&Recovered
 fn describe_comparison(context: &Context, place: &Place, time: Timestamp, comparison: &Comparison) -> String {
     let mut text = format!(
         "{} at {}: {} in {} ({})\n",
-        escape::text(&locks::title(place)),
+        escape::text(&place.title()),
         format::timestamp(time),
         format::counted(comparison.snapshots_then, "snapshot", "snapshots"),
         format::counted(comparison.objects_then, "object", "objects"),

@@ -3,40 +3,25 @@
 use std::io::Write as _;
 use std::time::Duration;
 
+use crate::backup::options::BackupOptions;
 use crate::backup::prepare::Resolved;
 use crate::backup::report::{BackupReport, DryRunEntry};
 use crate::backup::{Context as BackupContext, run};
 use crate::base::role::Role;
-use crate::cli::commands::backup::task::Task;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::opening;
 use crate::cli::replicas::WithReplicas;
-use crate::health::change::{measure, suspicion};
-use crate::health::record::{Figures, Record, Replica};
+use crate::cli::settings::model::Job;
 use crate::store::replicas::status::SetState;
 use crate::sys::clock::SystemClock;
 use crate::sys::status_line::Stdout;
 use crate::text::{escape, format};
 
-/// `before` is the job's record of earlier backups.
-pub fn figures(report: &BackupReport, before: Option<&Record>, replicas: Option<&SetState>) -> Figures {
-    let counts = &report.statistics;
-    Figures {
-        suspicion: before.and_then(|before| suspicion(before, counts)).map(|(_, text)| text),
-        unreadable_files: Some(report.faults),
-        lacks_source: !report.missing.is_empty() || report.attachments.iter().any(|one| one.fault.is_some()),
-        replicas: Some(
-            replicas.map_or_else(Vec::new, |set| set.replicas.iter().map(Replica::from).collect()),
-        ),
-        ..measure(before, counts)
-    }
-}
-
 /// Prints the summary of a finished backup.
 pub fn print_result(
     context: &Context,
-    task: &Task<'_>,
+    job: Option<Job<'_>>,
     report: &BackupReport,
     replicas: Option<&SetState>,
 ) -> CommandResult {
@@ -48,7 +33,7 @@ pub fn print_result(
         return Ok(Outcome::Done);
     }
     let counts = &report.statistics;
-    let job = task.job.map(|(name, _)| format!("{name}: ")).unwrap_or_default();
+    let job = job.map(|(name, _)| format!("{name}: ")).unwrap_or_default();
     let elapsed = Duration::from_secs_f64(report.duration_seconds);
     let mut text = format!(
         "{job}snapshot {} of {} in {}\nfiles    {} new, {} changed, {} unmodified; {}\n",
@@ -96,9 +81,14 @@ pub fn print_result(
 }
 
 /// Walks the sources and prints what would be included and left out; stores nothing.
-pub fn dry_run(context: &Context, task: &Task<'_>, resolved: Resolved) -> CommandResult {
+pub fn dry_run(
+    context: &Context,
+    job: Option<Job<'_>>,
+    options: &BackupOptions,
+    resolved: Resolved,
+) -> CommandResult {
     let interrupt = context.interrupt()?;
-    let repository = opening::repository(context, task.job.map(|(_, job)| job), Role::Writer)?;
+    let repository = opening::repository(context, job.map(|(_, job)| job), Role::Writer)?;
     let progress = context.output.progress();
     let engine = BackupContext { monitor: &progress, interrupt, clock: &SystemClock };
     let json = context.output.json;
@@ -120,7 +110,7 @@ pub fn dry_run(context: &Context, task: &Task<'_>, resolved: Resolved) -> Comman
             broken.get_or_insert(error);
         }
     };
-    let result = run::dry_run(&repository, &task.options, resolved, &engine, &mut see);
+    let result = run::dry_run(&repository, options, resolved, &engine, &mut see);
     let flushed = out.flush();
     drop(out);
     progress.finish();

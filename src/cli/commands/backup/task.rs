@@ -4,32 +4,34 @@ use std::ffi::{OsStr, OsString};
 use std::fs::File;
 use std::io::{self, Read};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use crate::backup::options::{BackupOptions, Source};
 use crate::base::error_kind::ErrorKind;
 use crate::base::time::Clock as _;
 use crate::cli::choosing::own_host;
-use crate::cli::commands::backup::{Args, compose};
+use crate::cli::commands::backup::Args;
 use crate::cli::context::Context;
+use crate::cli::databases;
 use crate::cli::exit::Failure;
 use crate::cli::settings::model::{Job, JobSettings};
+use crate::cli::settings::protect::{FreezeSettings, SnapshotSettings};
 use crate::filter::{FilterOptions, read_exclude_file};
-use crate::repo::snapshot::attachment::Contributor;
+use crate::job::spec;
+use crate::repo::tree::live_servers::Family;
 use crate::schema::mistake::nearest;
 use crate::sources::catalogue::Leniency;
 use crate::sources::named;
 use crate::sys::clock::SystemClock;
 use crate::sys::dialogue::PatientStdin;
 use crate::system::capture::Options;
-use crate::system::capture::contribute::SystemContributor;
+use crate::system::freeze::FreezeSpec;
+use crate::system::volume::Method;
 use crate::text::{escape, format};
 
-/// One backup to run: its job and its options.
-pub struct Task<'a> {
-    /// `None` for paths given on the command line.
-    pub job: Option<Job<'a>>,
-    pub options: BackupOptions,
-}
+/// Default time limit for a freeze.
+const DEADLINE: Duration = Duration::from_secs(60);
+const LVM_SIZE: &str = "10%ORIGIN";
 
 /// The jobs to run; a single `None` stands for paths or a stream given on the command line.
 pub fn chosen<'a>(args: &Args, context: &'a Context) -> Result<Vec<Option<Job<'a>>>, Failure> {
@@ -68,7 +70,17 @@ pub fn chosen<'a>(args: &Args, context: &'a Context) -> Result<Vec<Option<Job<'a
     }
 }
 
-pub fn task<'a>(args: &Args, context: &Context, job: Option<Job<'a>>) -> Result<Task<'a>, Failure> {
+pub fn typed((name, job): Job<'_>) -> spec::Job {
+    let hooks = &job.hooks;
+    let (before, after, on_failure) = (hooks.before.clone(), hooks.after.clone(), hooks.on_failure.clone());
+    spec::Job {
+        name: name.to_owned(),
+        hooks: spec::Hooks { before, after, on_failure, time_limit: hooks.timeout },
+    }
+}
+
+/// What `job` backs up; without one, the paths or the stream of the command line.
+pub fn work(args: &Args, context: &Context, job: Option<Job<'_>>) -> Result<spec::Work, Failure> {
     let listed = listed(args, context, job.map(|(_, job)| job))?;
     let source = match job {
         None => typed_source(args, args.sources.iter().map(PathBuf::from).chain(listed).collect()),
@@ -88,9 +100,27 @@ pub fn task<'a>(args: &Args, context: &Context, job: Option<Job<'a>>) -> Result<
             None => Source::Paths(job.sources.clone()),
         },
     };
-    let mut options = options(args, context, job, source)?;
-    job.map_or(Ok(()), |(_, job)| compose::add_project(job, &mut options))?;
-    Ok(Task { job, options })
+    let settings = job.map(|(_, job)| job);
+    let all = context.settings()?.job.values().flat_map(|job| &job.database);
+    Ok(spec::Work {
+        options: options(args, context, job, source)?,
+        project: settings.and_then(project),
+        dumps: settings.map(|job| databases::dumps(job, context)).transpose()?.unwrap_or_default(),
+        system: system(args, settings)?,
+        freeze: job.and_then(|(name, job)| Some(freeze_spec(name, job.freeze.as_ref()?))),
+        volumes: settings.and_then(|job| job.snapshot.as_ref()).map(method),
+        all_dumps: all.map(|one| (one.engine.clone(), one.host.clone())).collect(),
+    })
+}
+
+fn project(job: &JobSettings) -> Option<spec::ProjectSpec> {
+    // The files of a server are left out only if the dump has all that is in them.
+    let whole = job
+        .database
+        .iter()
+        .filter(|one| one.databases.is_empty() && one.exclude.is_empty() && one.host.is_none());
+    let dumped = whole.filter_map(|one| Some((one.container.clone()?, Family::of_engine(&one.engine)?)));
+    Some(spec::ProjectSpec { name: job.compose.clone()?, dumped: dumped.collect() })
 }
 
 /// The paths in the lists of the job and of `--files-from`.
@@ -247,12 +277,8 @@ fn filter(args: &Args, context: &Context, settings: Option<&JobSettings>) -> Res
     })
 }
 
-/// Adds the system's state to a backup, if requested.
-pub fn system_contributor(
-    args: &Args,
-    job: Option<&JobSettings>,
-    context: &Context,
-) -> Result<Option<Box<dyn Contributor>>, Failure> {
+/// How the system's state is captured, if that is asked for.
+fn system(args: &Args, job: Option<&JobSettings>) -> Result<Option<Options>, Failure> {
     let flag = |typed: bool, configured: Option<bool>| typed || configured.unwrap_or(false);
     let keeps_luks_headers = flag(args.system.with_luks_headers, job.and_then(|job| job.luks_headers));
     if !flag(args.system.system, job.and_then(|job| job.system)) {
@@ -262,6 +288,28 @@ pub fn system_contributor(
             Ok(None)
         };
     }
-    let options = Options { keeps_luks_headers, ..Options::new(SystemClock.now()) };
-    Ok(Some(Box::new(SystemContributor::new(options, context.interrupt()?.clone()))))
+    Ok(Some(Options { keeps_luks_headers, ..Options::new(SystemClock.now()) }))
+}
+
+fn freeze_spec(name: &str, settings: &FreezeSettings) -> FreezeSpec {
+    FreezeSpec {
+        freeze: settings.freeze.clone(),
+        thaw: settings.thaw.clone(),
+        deadline: settings.deadline.unwrap_or(DEADLINE),
+        variables: vec![("LIFEBOAT_JOB".into(), name.into())],
+    }
+}
+
+fn method(settings: &SnapshotSettings) -> Method {
+    match settings.kind.as_str() {
+        "btrfs" => Method::Btrfs,
+        "zfs" => Method::Zfs,
+        "lvm" => Method::Lvm { size: settings.size.clone().unwrap_or_else(|| LVM_SIZE.into()) },
+        _ => Method::Commands {
+            of: settings.of.clone().unwrap_or_default(),
+            create: settings.create.clone(),
+            path: settings.path.clone().unwrap_or_default(),
+            remove: settings.remove.clone(),
+        },
+    }
 }

@@ -25,9 +25,9 @@ const WITHIN_DEFAULT: Duration = Duration::from_secs(7 * 86_400);
 pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> CommandResult {
     let choice = context.repository(None)?;
     let places = locks::places(context, &choice)?;
-    let window = locks::window(args.window.window, &choice, &places);
+    let window = locks::ages(args.window.window, &choice, &places).snapshots;
     let within = args.within.unwrap_or_else(|| within_default(&places));
-    let question = Question { within, keep_evidence: locks::evidence_window(&choice) };
+    let question = Question { within, keep_evidence: locks::ages(None, &choice, &places).evidence };
     let interrupt = context.interrupt()?;
     let repository =
         opening::able(context, None, Role::Maintainer, "determining which packs a snapshot needs")?;

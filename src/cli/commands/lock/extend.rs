@@ -41,8 +41,8 @@ pub fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandR
     if locking.is_empty() {
         return Err(locks::no_policy());
     }
-    let window = locks::window(args.window.window, &choice, &places);
-    let wanted = Wanted { window, keep_evidence: locks::evidence_window(&choice) };
+    let window = locks::ages(args.window.window, &choice, &places).snapshots;
+    let wanted = Wanted { window, keep_evidence: locks::ages(None, &choice, &places).evidence };
     let interrupt = context.interrupt()?;
     let repository = opening::repository(context, None, Role::Maintainer)?;
     let indexed = lock::load_index(repository)?;
@@ -66,7 +66,7 @@ pub fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandR
     } else {
         report_unreadable(context, &unreadable);
         for ((place, _), row) in locking.iter().zip(&rows) {
-            locks::report_failures(context, place, &row.failures);
+            locks::report_failures(context, &place.title(), &row.failures);
             print_result(args, context, row)?;
         }
     }

@@ -40,7 +40,7 @@ pub fn run(args: &SweepArgs, context: &Context) -> CommandResult {
     }
     let mut rows = Vec::new();
     for place in versioned {
-        let keep = locks::evidence_window(&choice);
+        let keep = locks::ages(None, &choice, &places).evidence;
         rows.push(sweep_one(args, context, place, keep)?);
     }
     let failed = rows.iter().any(|row| !row.failures.is_empty());

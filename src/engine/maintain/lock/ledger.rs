@@ -9,6 +9,8 @@ use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
 use crate::base::time::Timestamp;
+use crate::maintain::lock::Place;
+use crate::repo::open::LocalPaths;
 use crate::store::vault::{LockMode, Retention};
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, read_bounded};
@@ -25,6 +27,11 @@ pub struct Ledger {
 }
 
 impl Ledger {
+    /// The ledger of `place` in this machine's cache.
+    pub fn of(local: &LocalPaths, place: &Place) -> Self {
+        Self::open(&local.cache.join("locks"), &place.client.location())
+    }
+
     /// Reads the file for the store at `location` from `directory`; empty if it is missing or damaged.
     pub fn open(directory: &Path, location: &str) -> Self {
         let name = blake3::hash(location.as_bytes()).to_hex();

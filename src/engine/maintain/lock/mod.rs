@@ -16,9 +16,11 @@ pub mod extend;
 pub mod ledger;
 pub mod protect;
 pub mod references;
+pub mod renew;
 pub mod scope;
 pub mod sweep;
 pub mod versions;
+pub mod windows;
 
 use crate::base::error_kind::ErrorKind;
 use crate::base::monitor::{Event, Interrupt, Monitor};

@@ -1,0 +1,75 @@
+//! Renews locks after a backup, with no more than a writer's key.
+
+use crate::base::error_kind::chain;
+use crate::base::ids::{PackName, SnapshotId};
+use crate::base::monitor::{Interrupt, Silent};
+use crate::base::time::Clock as _;
+use crate::maintain::lock::extend::{self, ObjectFailure};
+use crate::maintain::lock::ledger::Ledger;
+use crate::maintain::lock::windows::{Ages, Windows};
+use crate::maintain::lock::{Context, LockError, Place, scope};
+use crate::repo::open::LocalPaths;
+use crate::repo::snapshot::object_key;
+use crate::store::client::Client;
+use crate::store::vault::LockPolicy;
+use crate::sys::clock::SystemClock;
+
+/// Objects of one store that could not be locked.
+#[derive(Clone, Debug)]
+pub struct Unlocked {
+    pub store: String,
+    pub objects: Vec<ObjectFailure>,
+}
+
+/// Renews the locks of everything that the snapshot `own` may rely on, in each store that locks objects.
+pub fn after_backup(
+    client: &Client,
+    own: (&str, SnapshotId),
+    packs: &[PackName],
+    windows: Windows,
+    local: &LocalPaths,
+    interrupt: &Interrupt,
+) -> Vec<Unlocked> {
+    let whole = |store: String, error: &LockError| {
+        let objects = vec![ObjectFailure { key: store.clone(), why: chain(error) }];
+        Unlocked { store, objects }
+    };
+    let places = match Place::all(client, interrupt) {
+        Ok(places) => places,
+        Err(error) => return vec![whole(client.location(), &LockError::Store(error))],
+    };
+    let (context, ages) = (Context { monitor: &Silent, interrupt }, windows.ages(&places));
+    let renewed = places.iter().filter_map(|place| {
+        let (policy, mut ledger) = (place.policy()?, Ledger::of(local, place));
+        Some(match renew((place, &policy), own, packs, ages, &mut ledger, &context) {
+            Ok(objects) => Unlocked { store: place.title(), objects },
+            Err(error) => whole(place.title(), &error),
+        })
+    });
+    renewed.filter(|one| !one.objects.is_empty()).collect()
+}
+
+fn renew(
+    (place, policy): (&Place, &LockPolicy),
+    (host, id): (&str, SnapshotId),
+    packs: &[PackName],
+    ages: Ages,
+    ledger: &mut Ledger,
+    context: &Context<'_>,
+) -> Result<Vec<ObjectFailure>, LockError> {
+    let now = SystemClock.now();
+    let own = object_key(host, &id).map_err(LockError::Store)?;
+    let mut keys = scope::common(place)?;
+    keys.extend(scope::snapshots_by_listing(place, ages.snapshots, now)?);
+    keys.extend(scope::records(place, ages.evidence, now)?);
+    keys.extend(scope::packs(packs.iter().copied())?);
+    let plan = extend::plan(place, policy, &keys, ledger, now, context)?;
+    let mut troubles = extend::execute(place, &plan, ledger, context)?.troubles;
+    // Always read one lock back, because a server may accept retention settings and then drop them.
+    if matches!(place.client.finish(place.vault()?.retention(&own, None)), Ok(None)) {
+        let why = "the server accepted its lock but did not keep it; see `lifeboat store probe`".into();
+        troubles.push(ObjectFailure { key: own.to_string(), why });
+    }
+    let _ = ledger.save(now);
+    Ok(troubles)
+}

@@ -1,0 +1,67 @@
+//! The ways in which a job fails, apart from its backup.
+
+use std::fmt;
+
+use crate::base::error_kind::ErrorKind;
+use crate::sys::error::SysError;
+use crate::sys::lock::{LockError, holder};
+use crate::system::container::ContainerError;
+use crate::system::freeze::FreezeError;
+use crate::system::volume::VolumeError;
+
+#[derive(Debug, thiserror::Error)]
+pub enum JobError {
+    #[error("job {name} is already running ({})", holder(*pid))]
+    Busy { name: String, pid: Option<u32> },
+    #[error(transparent)]
+    Lock(#[from] LockError),
+    #[error(transparent)]
+    Local(#[from] SysError),
+    #[error("the hook `{hook}` of job {name} {ending}")]
+    Hook { name: String, hook: Hook, ending: String, is_interrupted: bool },
+    /// The program of a hook cannot be started.
+    #[error(transparent)]
+    Start(SysError),
+    #[error(transparent)]
+    Project(ContainerError),
+    #[error(transparent)]
+    Freeze(#[from] FreezeError),
+    #[error(transparent)]
+    Volume(#[from] VolumeError),
+    #[error("job {name} was thawed at its deadline, before the snapshot was made")]
+    ThawedEarly { name: String },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Hook {
+    Before,
+    After,
+    OnFailure,
+}
+
+impl fmt::Display for Hook {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(match self {
+            Hook::Before => "before",
+            Hook::After => "after",
+            Hook::OnFailure => "on_failure",
+        })
+    }
+}
+
+impl JobError {
+    pub fn kind(&self) -> ErrorKind {
+        match self {
+            JobError::Busy { .. } => ErrorKind::Busy,
+            JobError::Lock(error) => error.kind(),
+            JobError::Local(error) => error.kind(),
+            JobError::Hook { is_interrupted: true, .. } => ErrorKind::Interrupted,
+            JobError::Hook { .. }
+            | JobError::Start(_)
+            | JobError::Project(_)
+            | JobError::Freeze(_)
+            | JobError::Volume(_)
+            | JobError::ThawedEarly { .. } => ErrorKind::Failed,
+        }
+    }
+}

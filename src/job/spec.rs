@@ -1,0 +1,61 @@
+//! The settings of a job, free of flags, variables and the configuration's syntax.
+
+use std::time::Duration;
+
+use crate::backup::options::BackupOptions;
+use crate::job::dumps::Dump;
+use crate::maintain::lock::windows::Windows;
+use crate::repo::open::{LocalPaths, Repository};
+use crate::repo::tree::live_servers::Family;
+use crate::system::capture;
+use crate::system::freeze::FreezeSpec;
+use crate::system::volume::Method;
+
+/// What is known of a job before it runs.
+#[derive(Clone, Debug)]
+pub struct Job {
+    pub name: String,
+    pub hooks: Hooks,
+}
+
+/// Scripts for `sh -c`.
+#[derive(Clone, Debug, Default)]
+pub struct Hooks {
+    pub before: Vec<String>,
+    pub after: Vec<String>,
+    pub on_failure: Vec<String>,
+    /// For each script; an hour if `None`.
+    pub time_limit: Option<Duration>,
+}
+
+/// What goes into the snapshot.
+pub struct Work {
+    pub options: BackupOptions,
+    pub project: Option<ProjectSpec>,
+    pub dumps: Vec<Dump>,
+    /// How the system's state is captured, if it is.
+    pub system: Option<capture::Options>,
+    pub freeze: Option<FreezeSpec>,
+    /// How a snapshot of the file system is made, from which the files are then read.
+    pub volumes: Option<Method>,
+    /// The engine and the host of each dump that any job of this machine makes.
+    pub all_dumps: Vec<(String, Option<String>)>,
+}
+
+/// A compose project.
+#[derive(Clone, Debug)]
+pub struct ProjectSpec {
+    pub name: String,
+    /// The containers whose servers are dumped whole, so that their files are left out.
+    pub dumped: Vec<(String, Family)>,
+}
+
+/// Where the snapshot goes.
+#[derive(Clone, Debug)]
+pub struct Destination {
+    pub repository: Repository,
+    /// Its name in this machine's records.
+    pub title: String,
+    pub windows: Windows,
+    pub local: LocalPaths,
+}
