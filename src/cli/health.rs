@@ -24,8 +24,10 @@ use crate::plan::apply::cut_off::{InterruptedRun, cut_off};
 use crate::repo::hosts;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
-use crate::rescue::state::{self as rescues, Rescue};
+use crate::rescue::state as rescues;
+use crate::rescue::state::Rescue;
 use crate::runbook::runs::Runs;
+use crate::store::kind::ObjectKind;
 use crate::sys::clock::SystemClock;
 use crate::text::escape::shell;
 
@@ -280,7 +282,10 @@ pub fn learn(context: &Context, repository: &Repository, title: &str) -> Result<
     let is_recent = |last: &Seen| (0..DAY_SECONDS).contains(&(seen.asked.seconds - last.sized.seconds));
     match Seen::load(&state, title).filter(|last| is_large(last) && is_recent(last)) {
         Some(last) => (seen.stored_bytes, seen.sized) = (last.stored_bytes, last.sized),
-        None => seen.stored_bytes = repository.client().list("packs/")?.iter().map(|pack| pack.size).sum(),
+        None => {
+            seen.stored_bytes =
+                repository.client().list(ObjectKind::Pack.prefix())?.iter().map(|pack| pack.size).sum()
+        }
     }
     seen.save(&state)?;
     Ok((seen, has_loss))

@@ -43,6 +43,13 @@ pub fn no_policy() -> Failure {
 /// Reports objects that could not be locked.
 pub fn report_failures(context: &Context, store: &str, troubles: &[ObjectFailure]) {
     const SHOWN: usize = 5;
+    let (forbidden, troubles): (Vec<_>, Vec<_>) = troubles.iter().partition(|one| one.is_forbidden);
+    if !forbidden.is_empty() {
+        context.output.warning(&format!(
+            "the policy of {store} allows no locks on epoch records, decisions and notes about hosts; print it \
+             again with `lifeboat store policy`"
+        ));
+    }
     for failure in troubles.iter().take(SHOWN) {
         context.output.warning(&format!("{} is not locked as it should be: {}", failure.key, failure.why));
     }

@@ -28,7 +28,11 @@ pub fn learn(
             let Some(job) = &base.snapshot.job else { continue };
             let new = new_note(title, (&base.snapshot.host, job), &base.attachment.name);
             // Who signed does not matter here, and a note does not keep it.
-            notes.entry(new.key()).or_insert(new).bases.push(Span { circle: [0; 16], ..base.span });
+            notes.entry(new.key()).or_insert(new).bases.push(Span {
+                circle: [0; 16],
+                job: [0; 16],
+                ..base.span
+            });
         }
     }
     for note in notes.into_values() {

@@ -32,7 +32,7 @@ impl Done {
     pub fn shortfall(&self) -> Option<ErrorKind> {
         if self.report.faults > 0 {
             Some(ErrorKind::Partial)
-        } else if !self.unlocked.is_empty() {
+        } else if !self.unlocked.iter().all(Unlocked::is_for_old_policy) {
             Some(ErrorKind::Objective)
         } else {
             self.replicas.as_ref().filter(|state| state.is_degraded()).map(|_| ErrorKind::Degraded)

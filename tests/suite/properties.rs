@@ -136,6 +136,8 @@ proptest! {
         }
         rows.sort();
         let header = SegmentHeader {
+epoch: None,
+is_last: false,
             session: SnapshotId([1; 16]), host, number, previous: None,
             certificate: serde_json::json!({}), publisher: None, replaces: Vec::new(),
         };

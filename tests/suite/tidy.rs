@@ -8,6 +8,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use clap::CommandFactory as _;
+use lifeboat::store::kind::ObjectKind;
 
 /// The floors, from the lowest; modules of one line are floor-mates and do not import each other.
 const FLOORS: &[&[&str]] = &[
@@ -271,6 +272,21 @@ fn nothing_goes_round_the_permit_to_delete() {
             |line: &str| line.contains("store().delete") || line.contains("DeletePermit") && !may_permit;
         let found = source.shipped().filter(|(_, line)| goes_round(line));
         complaints.extend(found.map(|(number, _)| format!("{}:{number}: use a clearance", source.name)));
+    }
+    expect_none(complaints);
+}
+
+/// Exempt are the keys that the first release reads, the slots below `aside/`, and the folders of restic.
+#[test]
+fn one_file_spells_the_prefixes_of_a_repository() {
+    let exempt = ["store/kind.rs", "repo/early.rs", "repo/keys/rights.rs", "import/restic/"];
+    let folders = ObjectKind::ALL.iter().map(|kind| kind.prefix()).filter(|prefix| prefix.ends_with('/'));
+    let literals: Vec<String> = folders.map(|prefix| format!("\"{prefix}")).collect();
+    let mut complaints = Vec::new();
+    for source in sources("src").iter().filter(|one| !exempt.iter().any(|name| one.name.contains(name))) {
+        let lines = source.text.lines().take(source.tests_from).enumerate();
+        let found = lines.filter(|(_, line)| literals.iter().any(|literal| line.contains(literal)));
+        complaints.extend(found.map(|(at, _)| format!("{}:{}: use ObjectKind", source.name, at + 1)));
     }
     expect_none(complaints);
 }

@@ -26,6 +26,7 @@ use crate::store::Store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::{Key, is_litter_file};
+use crate::store::kind::ObjectKind;
 use crate::store::place::{self, Place};
 use crate::store::remote::wrap;
 use crate::store::s3::S3Store;
@@ -38,7 +39,7 @@ use crate::sys::process;
 use crate::text::escape;
 
 /// The directory that an interrupted `init` leaves behind.
-const KEYS: &str = "keys/";
+const KEYS: &str = ObjectKind::Slot.prefix();
 
 /// Create a repository
 ///
@@ -109,7 +110,7 @@ fn check_empty(url: &str, choice: &RepositoryChoice, context: &Context) -> Resul
     let names: Vec<_> = entries.flatten().map(|entry| entry.file_name()).collect();
     refuse_used(&opening::single(context, choice, url)?)?;
     let is_litter = |name: &OsString| name.to_str().is_some_and(is_litter_file);
-    match names.iter().find(|name| *name != "keys" && *name != "tmp" && !is_litter(name)) {
+    match names.iter().find(|name| *name != ObjectKind::Slot.top() && *name != "tmp" && !is_litter(name)) {
         None => Ok(()),
         Some(name) => Err(not_empty(&shown, &escape::path(name), url)),
     }
@@ -182,7 +183,8 @@ fn check_server(
         None => client.list("")?.iter().map(|meta| meta.key.to_string()).collect(),
     };
     let may_stay = |name: &str| {
-        matches!(name.split('/').next(), Some("keys" | "tmp" | "lost+found")) || is_litter_file(name)
+        name.split('/').next().is_some_and(|top| [ObjectKind::Slot.top(), "tmp", "lost+found"].contains(&top))
+            || is_litter_file(name)
     };
     match names.iter().find(|name| !may_stay(name)) {
         None => Ok(()),

@@ -29,17 +29,19 @@ pub enum Command {
     })]
     Status,
 
-    /// Renew the locks of everything that protected snapshots need
+    /// Renew the locks of everything that must be kept
     ///
-    /// Protected are the snapshots younger than the window, and the newest of each host, however old it is;
-    /// also runbooks, and evidence younger than `lock_evidence`. Locks with more than half of `lock_for` left
+    /// That is the snapshots younger than the window. However old they are, it is also those kept with
+    /// `lifeboat protect`, the newest and the newest complete one of each job, the last before a mass change,
+    /// and the base backups and log that `point_in_time` needs. Keys, runbooks, the records of `forget`, `prune`
+    /// and `host`, and evidence younger than `lock_evidence` stay locked too. Locks with more than half of `lock_for` left
     /// are skipped, so a run needs few requests. Backups also renew locks; this command is for times when
-    /// they do not run, and for a separate machine. If a protected snapshot cannot be read completely,
+    /// they do not run, and for a separate machine. If one of those snapshots is lost or unreadable,
     /// everything in the index is renewed, and the exit status is 5. It is also 5 if an object could not be
-    /// locked or was overwritten, if evidence or a runbook was deleted, or if all snapshots have vanished.
+    /// locked or was overwritten, if evidence, a runbook or a protection was deleted, or if all snapshots have vanished.
     #[command(after_help = examples! {
         "lifeboat lock extend":
-            "Renew the locks of what protected snapshots need; from cron, on a machine that is not backed \
+            "Renew the locks of what must be kept; from cron, on a machine that is not backed \
              up.",
         "lifeboat lock extend --window 90d --dry-run":
             "What would be renewed for all snapshots of the last 90 days?",
@@ -48,14 +50,14 @@ pub enum Command {
 
     /// Report snapshots and objects that lose their lock soon, or have none
     ///
-    /// Asks the store about every object that protected snapshots need, and uses no remembered results. Each
+    /// Asks the store about every object that `lock extend` renews, and uses no remembered results. Each
     /// store is reported separately. The exit status is 5 if a store that should lock its objects does not
-    /// cover all protected snapshots for the given time, or has none, or if no store locks anything.
+    /// cover all of them for the given time, or has no snapshot, or if no store locks anything.
     /// Overwritten objects count as not covered. Evidence of drills and runs counts for as long as
     /// `lock_evidence` says, and runbooks always, even if somebody has deleted them.
     #[command(after_help = examples! {
         "lifeboat lock audit --within 7d":
-            "Which protected snapshots lose their lock within a week, or have none? Exit status 5 if any.",
+            "Which snapshots lose their lock within a week, or have none? Exit status 5 if any.",
         "lifeboat lock audit --within 30d --window 1000d --json":
             "The same for nearly all snapshots, for a script.",
     })]
@@ -77,10 +79,10 @@ pub enum Command {
     Sweep(SweepArgs),
 }
 
-/// Options that choose the protected snapshots.
+/// Options that choose the snapshots to keep locked.
 #[derive(Clone, Debug, clap::Args)]
 pub struct WindowArgs {
-    /// Protect snapshots younger than this (default: `lock_window` of the configuration)
+    /// Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)
     #[arg(long, value_name = "DURATION", value_parser = parse_duration)]
     pub window: Option<Duration>,
 }

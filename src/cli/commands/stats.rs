@@ -51,6 +51,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         ("packs stored", format::count(repository.packs), format::size(repository.pack_bytes)),
         ("segments stored", format::count(repository.segments), format::size(repository.segment_bytes)),
         ("snapshots stored", format::count(repository.snapshots), format::size(repository.snapshot_bytes)),
+        ("log files stored", format::count(repository.log_files), format::size(repository.log_bytes)),
+        ("other objects", format::count(repository.others), format::size(repository.other_bytes)),
     ] {
         table.row([what.to_owned(), count, size]);
     }

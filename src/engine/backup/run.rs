@@ -13,10 +13,8 @@ use std::time::Duration;
 
 use crossbeam_channel::{bounded, unbounded};
 
-use crate::backup::Context;
-use crate::backup::assemble::{self, assemble};
+use crate::backup::assemble::assemble;
 use crate::backup::attach::{self, Attached};
-use crate::backup::dry_run;
 use crate::backup::error::BackupError;
 use crate::backup::feeder::with_feeder;
 use crate::backup::job::{job_key, lock_job, merged_names, session_note};
@@ -25,10 +23,9 @@ use crate::backup::options::{BackupOptions, Source};
 use crate::backup::predecessor::{self, Predecessor};
 use crate::backup::prepare::Resolved;
 use crate::backup::report::{BackupReport, DryRunEntry, DryRunReport};
-use crate::backup::storer::Storer;
-use crate::backup::unpublished;
+use crate::backup::storer::{Next, Storer};
 use crate::backup::worker::{piece_queue, read_large, work};
-use crate::backup::{stream, total};
+use crate::backup::{Context, assemble, dry_run, stream, total, unpublished};
 use crate::base::ids::PackName;
 use crate::base::monitor::{Event, Local};
 use crate::base::time::Timestamp;
@@ -36,14 +33,14 @@ use crate::index::segment::segment_name;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::chain::Chain;
-use crate::repo::snapshot::clock;
 use crate::repo::snapshot::session::{Session, SessionError};
-use crate::repo::snapshot::{RootChunks, SCHEMA, Snapshot, Statistics};
+use crate::repo::snapshot::{RootChunks, SCHEMA, Snapshot, Statistics, clock};
 use crate::repo::tree::sqlite::record_torn;
 use crate::repo::tree::{ChunkList, Entry};
 use crate::sources::catalogue::{self, CatalogueWriter, Description};
 use crate::sources::root::RootNode;
 use crate::sources::walk::Walk;
+use crate::store::kind::ObjectKind;
 use crate::sys::error::show_path;
 use crate::sys::meta::owners::Owners;
 use crate::sys::{parallel, process};
@@ -193,7 +190,9 @@ impl Run<'_> {
         // Publish even if the backup failed, so that the next backup can reuse the stored chunks.
         let finished = match &result {
             Err(BackupError::Pack { .. } | BackupError::Session(_)) => Ok(()),
-            _ => storer.finish_watched(self.context.monitor),
+            Err(_) => storer.finish_watched(self.context.monitor, Next::Nothing),
+            Ok(taken) if taken.is_first => storer.finish_watched(self.context.monitor, Next::FirstSnapshot),
+            Ok(_) => storer.finish_watched(self.context.monitor, Next::Snapshot),
         };
         if result.is_err() || finished.is_err() {
             storer.salvage();
@@ -365,7 +364,7 @@ impl Run<'_> {
         let client = self.indexed.repository().client();
         if !gone.is_empty() && client.store().replicas().is_some() {
             // Ignore pruned packs: a replica that missed their deletion still has segments that list them.
-            let listed = client.list_stored("index/").unwrap_or_default();
+            let listed = client.list_stored(ObjectKind::Segment.prefix()).unwrap_or_default();
             let segments = listed.iter().filter_map(|meta| segment_name(meta.key.as_str())).collect();
             let described = self.indexed.index().described_in(&segments);
             gone.retain(|pack| described.contains(pack));

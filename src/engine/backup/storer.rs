@@ -214,12 +214,14 @@ impl<'a> Storer<'a> {
         self.publish(rows)
     }
 
-    fn publish(&self, mut rows: SegmentRows) -> Result<(), BackupError> {
-        if rows.packs.is_empty() {
-            return Ok(());
-        }
+    fn publish(&self, rows: SegmentRows) -> Result<(), BackupError> {
+        if rows.packs.is_empty() { Ok(()) } else { self.publish_as(rows, false) }
+    }
+
+    fn publish_as(&self, mut rows: SegmentRows, is_last: bool) -> Result<(), BackupError> {
         let keyring = self.repository.repository().keyring();
-        let name = match self.session.publish(keyring, &mut rows) {
+        let publish = if is_last { Session::publish_last } else { Session::publish };
+        let name = match publish(self.session, keyring, &mut rows) {
             Ok(name) => name,
             Err(error) => {
                 self.unpublished.lock().unwrap_or_else(PoisonError::into_inner).push(rows);
@@ -253,11 +255,11 @@ impl<'a> Storer<'a> {
 
     /// Makes everything durable and publishes it. Call it after every `BlockWriter` has been flushed.
     pub fn finish(&self) -> Result<(), BackupError> {
-        self.finish_watched(&Silent)
+        self.finish_watched(&Silent, Next::Nothing)
     }
 
     /// Like `finish`, and tells `monitor` how far the uploads have come.
-    pub fn finish_watched(&self, monitor: &dyn Monitor) -> Result<(), BackupError> {
+    pub fn finish_watched(&self, monitor: &dyn Monitor, next: Next) -> Result<(), BackupError> {
         let kinds = [ChunkKind::Data, ChunkKind::Meta];
         let report = || {
             let open = kinds.iter().filter_map(|kind| self.pack(*kind).as_ref().map(OpenPack::frame_bytes));
@@ -279,6 +281,22 @@ impl<'a> Storer<'a> {
         }
         report();
         let rows = std::mem::take(&mut self.durable().rows);
-        self.publish(rows)
+        let has_stored = !rows.packs.is_empty() || !self.session.segments().names.is_empty();
+        match next {
+            Next::FirstSnapshot => self.publish_as(rows, true),
+            // A snapshot that has stored nothing equals an earlier one, and is not worth a request.
+            Next::Snapshot if has_stored => self.publish_as(rows, true),
+            Next::Snapshot | Next::Nothing => self.publish(rows),
+        }
     }
+}
+
+/// What follows the last pack of a session.
+#[derive(Clone, Copy, Debug)]
+pub enum Next {
+    /// The first snapshot of these sources.
+    FirstSnapshot,
+    Snapshot,
+    /// No snapshot, or one that the caller announces itself.
+    Nothing,
 }

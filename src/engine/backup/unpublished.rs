@@ -56,6 +56,8 @@ impl<'a> Unpublished<'a> {
         rows.sort();
         let keyring = self.repository.keyring();
         let header = SegmentHeader {
+            epoch: None,
+            is_last: false,
             session: self.session.id(),
             host: self.session.host().to_owned(),
             number: 0,

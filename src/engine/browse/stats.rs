@@ -15,6 +15,7 @@ use crate::browse::reading::{Reading, root_of};
 use crate::browse::walk::{Step, Unreadable, Visitor, walk};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::tree::{Entry, EntryKind};
+use crate::store::kind::ObjectKind;
 
 const STATS_SCHEMA: &str = "lifeboat.stats/1";
 /// Maximum number of trees whose totals are cached.
@@ -61,6 +62,12 @@ pub struct RepositoryStats {
     pub segment_bytes: u64,
     pub snapshots: u64,
     pub snapshot_bytes: u64,
+    /// The archived log of databases.
+    pub log_files: u64,
+    pub log_bytes: u64,
+    /// Keys, records, runbooks, and all else that the store holds.
+    pub others: u64,
+    pub other_bytes: u64,
     /// Rows of the index, one for each location of a chunk.
     pub chunks: u64,
 }
@@ -135,16 +142,33 @@ pub fn stats(reading: &Reading<'_>, snapshots: &[Snapshot], path: &SnapPath) -> 
 
 /// Counts the repository's objects from listings alone, which every role may do.
 fn repository_stats(reading: &Reading<'_>) -> Result<RepositoryStats, BrowseError> {
-    let client = reading.repository.repository().client();
-    let sum = |prefix: &str| -> Result<(u64, u64), BrowseError> {
-        let listed = client.list(prefix)?;
-        Ok((listed.len() as u64, listed.iter().map(|meta| meta.size).fold(0, u64::saturating_add)))
-    };
-    let (packs, pack_bytes) = sum("packs/")?;
-    let (segments, segment_bytes) = sum("index/")?;
-    let (snapshots, snapshot_bytes) = sum("snapshots/")?;
-    let chunks = reading.repository.index().chunk_count();
-    Ok(RepositoryStats { packs, pack_bytes, segments, segment_bytes, snapshots, snapshot_bytes, chunks })
+    let mut stats =
+        RepositoryStats { chunks: reading.repository.index().chunk_count(), ..Default::default() };
+    for meta in reading.repository.repository().client().list("")? {
+        let (count, bytes) = match meta.key.kind() {
+            ObjectKind::Pack => (&mut stats.packs, &mut stats.pack_bytes),
+            ObjectKind::Segment => (&mut stats.segments, &mut stats.segment_bytes),
+            ObjectKind::Snapshot => (&mut stats.snapshots, &mut stats.snapshot_bytes),
+            ObjectKind::Log => (&mut stats.log_files, &mut stats.log_bytes),
+            ObjectKind::Config
+            | ObjectKind::Generation
+            | ObjectKind::Slot
+            | ObjectKind::Session
+            | ObjectKind::Epoch
+            | ObjectKind::Decision
+            | ObjectKind::HostNote
+            | ObjectKind::Evidence
+            | ObjectKind::Runbook
+            | ObjectKind::Probe
+            | ObjectKind::Aside
+            | ObjectKind::Parity
+            | ObjectKind::Barrier
+            | ObjectKind::EarlyClaim
+            | ObjectKind::Foreign => (&mut stats.others, &mut stats.other_bytes),
+        };
+        (*count, *bytes) = (*count + 1, bytes.saturating_add(meta.size));
+    }
+    Ok(stats)
 }
 
 struct Count<'a, 'r> {

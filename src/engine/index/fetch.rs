@@ -14,6 +14,7 @@ use crate::index::trust::{Origin, Publisher};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::refetch::{Unread, get_verified};
 use crate::sys::parallel;
 
@@ -52,7 +53,7 @@ impl Segments {
     }
 
     pub fn list(&self) -> Result<HashMap<SegmentName, u64>, IndexError> {
-        let listed = self.client.list("index/").map_err(IndexError::Store)?;
+        let listed = self.client.list(ObjectKind::Segment.prefix()).map_err(IndexError::Store)?;
         Ok(listed.iter().filter_map(|meta| Some((segment_name(meta.key.as_str())?, meta.size))).collect())
     }
 

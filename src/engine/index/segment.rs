@@ -12,6 +12,7 @@ use crate::crypto::x25519::{Identity, Recipient};
 use crate::index::rows::{BLOCK_ROW_BYTES, BlockRow, CHUNK_ROW_BYTES, ChunkRow, PACK_ROW_BYTES, PackRow};
 use crate::pack::directory::Directory;
 use crate::pack::padding::pad_with_trailer;
+use crate::store::kind::ObjectKind;
 
 /// First bytes of a segment's body; the last byte is the version.
 const MARK: &[u8; 8] = b"LBSEG\0\0\x01";
@@ -38,6 +39,12 @@ pub struct SegmentHeader<C = serde_json::Value> {
     /// For a merged segment: the segments that it replaces.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub replaces: Vec<SegmentName>,
+    /// The number of the epoch record that the session goes by; `None` if merged, or from an earlier release.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub epoch: Option<u64>,
+    /// True if the session commits its snapshot next; see `repo::census::witness`.
+    #[serde(default, rename = "last", skip_serializing_if = "std::ops::Not::not")]
+    pub is_last: bool,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -206,10 +213,10 @@ fn decode_rows(packs: &[u8], blocks: &[u8], chunks: &[u8]) -> Result<SegmentRows
 }
 
 pub fn segment_key(name: &SegmentName) -> String {
-    format!("index/{name}")
+    format!("{}{name}", ObjectKind::Segment.prefix())
 }
 
 /// Parses an object key; `None` if it is not a segment's.
 pub fn segment_name(key: &str) -> Option<SegmentName> {
-    SegmentName::parse(key.strip_prefix("index/")?)
+    SegmentName::parse(key.strip_prefix(ObjectKind::Segment.prefix())?)
 }

@@ -140,6 +140,8 @@ fn a_segment_that_is_merged_into_another_while_it_is_read_is_no_damage() {
     let put = move |client: &Client, name: u8, rows: &SegmentRows| {
         let (session, host) = (SnapshotId([0; 16]), "host".to_owned());
         let header = SegmentHeader {
+            epoch: None,
+            is_last: false,
             session,
             host,
             number: 0,

@@ -7,6 +7,7 @@ pub mod budget;
 pub mod check;
 pub mod collect;
 pub mod lock;
+pub mod needs;
 pub mod pairs;
 pub mod recover;
 pub mod repair;

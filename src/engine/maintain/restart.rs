@@ -15,6 +15,7 @@ use crate::repo::snapshot;
 use crate::repo::validity::epoch::{self, Epoch, record_key};
 use crate::repo::validity::epoch_store::{self, EpochError, Newest};
 use crate::repo::validity::visible::Visibility;
+use crate::store::kind::ObjectKind;
 
 /// A damaged record this far above every known one is junk, and following it would use up the numbers.
 const LEAP_MAX: u64 = 1_000_000;
@@ -63,7 +64,7 @@ pub fn restart(repository: &Repository, machine: &str, now: Timestamp) -> Result
     let condemned = epoch_store::write_list(client, next.number, condemned)?;
     let raised = write(Epoch { doomed: None, ..next.condemn(condemned).raise() })?;
     if !has_ledger {
-        let listed = client.list("snapshots/")?;
+        let listed = client.list(ObjectKind::Snapshot.prefix())?;
         let ids = listed.iter().filter_map(|meta| snapshot::parse_key(meta.key.as_str())).map(|(_, id)| id.0);
         let ledger = Some(epoch_store::write_list(client, raised.next, ids.collect())?);
         let next = epoch_store::successor(&raised, machine, now);

@@ -19,6 +19,7 @@ use crate::repo::snapshot::choose::{SnapshotList, host_of};
 use crate::repo::snapshot::{Snapshot, SnapshotError};
 use crate::repo::tree::ChunkList;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::sys::clock::SystemClock;
 use crate::text::format;
 
@@ -94,8 +95,10 @@ impl Listing {
         let (client, keyring) = (self.repository.client(), self.repository.keyring());
         let unread = |error: SnapshotError| Unread::new(error.kind(), chain(&error));
         let mut objects = Vec::new();
-        let (snapshots, decisions) =
-            client.beside(|| client.list("snapshots/"), || client.list("decisions/"));
+        let (snapshots, decisions) = client.beside(
+            || client.list(ObjectKind::Snapshot.prefix()),
+            || client.list(ObjectKind::Decision.prefix()),
+        );
         for listed in [snapshots, decisions] {
             objects
                 .extend(listed.map_err(SnapshotError::Store).map_err(unread)?.into_iter().map(|one| one.key));

@@ -14,6 +14,7 @@ use crate::index::segment::segment_name;
 use crate::mount::lock;
 use crate::repo::open::Repository;
 use crate::repo::read::{IndexedRepository, ReadError};
+use crate::store::kind::ObjectKind;
 
 /// How often one read follows its chunks to a new place.
 const RENEWALS_MAX: usize = 4;
@@ -75,9 +76,11 @@ impl Source {
     /// Loads the index again if the store has new segments.
     pub fn renew(&self) -> Result<(), Unread> {
         let mut known = lock(&self.segments);
-        let listed = self.repository.client().list("index/").map_err(ReadError::List)?;
+        let listed = self.repository.client().list(ObjectKind::Segment.prefix()).map_err(ReadError::List)?;
         let listed: HashSet<_> = listed.iter().filter_map(|meta| segment_name(meta.key.as_str())).collect();
-        if listed.is_empty() && self.repository.client().list("keys/").map_err(ReadError::List)?.is_empty() {
+        if listed.is_empty()
+            && self.repository.client().list(ObjectKind::Slot.prefix()).map_err(ReadError::List)?.is_empty()
+        {
             // What the index has concluded meanwhile is wrong, so it is loaded again when the disk is back.
             known.clear();
             return Err(Unread::new(ErrorKind::NoRepository, "the repository is gone; is its disk mounted?"));

@@ -12,6 +12,7 @@ use crate::crypto::error::CryptoError;
 use crate::crypto::sealed::{self, SealedHeader};
 use crate::crypto::x25519::Identity;
 use crate::pack::directory::{Directory, DirectoryError, TRAILER_BYTES, Trailer};
+use crate::store::kind::ObjectKind;
 
 /// A pack that cannot be read. The caller adds the pack's name.
 #[derive(Debug, thiserror::Error)]
@@ -161,7 +162,7 @@ pub fn chunk_id(key: &Secret32, plain: &[u8]) -> ChunkId {
 
 pub fn pack_key(name: &PackName) -> String {
     let name = name.to_string();
-    format!("packs/{}/{}", &name[..2], name)
+    format!("{}{}/{}", ObjectKind::Pack.prefix(), &name[..2], name)
 }
 
 /// True if the name marks a pack of trees. Breaks the tie when segments disagree on a pack's kind.
@@ -170,7 +171,7 @@ pub fn is_meta_name(name: &PackName) -> bool {
 }
 
 pub fn pack_name(key: &str) -> Option<PackName> {
-    let (prefix, name) = key.strip_prefix("packs/")?.split_once('/')?;
+    let (prefix, name) = key.strip_prefix(ObjectKind::Pack.prefix())?.split_once('/')?;
     if !name.starts_with(prefix) || prefix.len() != 2 {
         return None;
     }

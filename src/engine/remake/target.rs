@@ -8,6 +8,7 @@ use crate::backup::unpublished;
 use crate::base::ids::{PackName, SnapshotId};
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
+use crate::index::segment::SegmentRows;
 use crate::remake::Context;
 use crate::remake::error::RemakeError;
 use crate::repo::open::Repository;
@@ -73,6 +74,7 @@ impl<'a> Target<'a> {
         let keyring = self.repository.keyring();
         let held = made.and_then(|made| {
             let Some(snapshot) = made else { return Ok(None) };
+            session.publish_last(keyring, &mut SegmentRows::default())?;
             let chain = Chain::hold(&self.repository, host, &session.standing().epoch)?;
             Ok(Some((snapshot, chain)))
         });

@@ -25,6 +25,7 @@ use crate::repo::snapshot::session::SESSIONS_PREFIX;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 
 /// Early writers read this record after they have announced their session, and stop if they cannot read a
 /// list that it names.
@@ -34,7 +35,7 @@ const BARRIER_LIST: &str = "gc/a-newer-lifeboat-has-pruned-this-repository--upgr
 
 /// True for the barrier, and for what early writers left on stores without conditional writes.
 pub fn is_known(key: &str) -> bool {
-    key == BARRIER_KEY || key.starts_with("claims/")
+    key == BARRIER_KEY || ObjectKind::of(key) == ObjectKind::EarlyClaim
 }
 
 /// The id of the session whose record an early writer stored as `key`.

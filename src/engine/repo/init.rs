@@ -16,13 +16,13 @@ use crate::repo::config::{ChunkerSpec, Config, ConfigError, config_key};
 use crate::repo::early;
 use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::keys::keyring::Keyring;
-use crate::repo::keys::slots::SlotInfo;
-use crate::repo::keys::slots::{NewSlot, create_slot, list_slots, slot_key};
+use crate::repo::keys::slots::{NewSlot, SlotInfo, create_slot, list_slots, slot_key};
 use crate::repo::objects::spare;
 use crate::repo::open::{OpenError, Repository};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 
 /// Creates a repository in `client`, with a slot for each of `recipients`. If `model` is another repository's
 /// keyring, both will chunk files identically, so that copies between them are cheap.
@@ -100,7 +100,11 @@ pub fn refuse_used(client: &Client) -> Result<(), ConfigError> {
 fn try_store(client: &Client, slot: &Key) -> Result<bool, StoreError> {
     let unsound = |why: &str| StoreError::Unsupported { location: client.location(), why: why.into() };
     let body = client.get_bounded(slot, limits::SLOT_MAX_BYTES)?;
-    if !client.list("keys/")?.iter().any(|meta| meta.key == *slot && meta.size == body.len() as u64) {
+    if !client
+        .list(ObjectKind::Slot.prefix())?
+        .iter()
+        .any(|meta| meta.key == *slot && meta.size == body.len() as u64)
+    {
         return Err(unsound("its listings lag behind writes, so no repository is safe there"));
     }
     if client.forgets_lock(slot)? {

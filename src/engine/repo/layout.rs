@@ -1,14 +1,15 @@
 //! Names of objects that several parts of the repository must agree on. FORMAT.md has the whole layout.
 
 use crate::base::limits;
+use crate::store::kind::ObjectKind;
 
-pub const CONFIG_KEY: &str = "config";
-pub const KEYS_PREFIX: &str = "keys/";
-pub const DECISIONS_PREFIX: &str = "decisions/";
+pub const CONFIG_KEY: &str = ObjectKind::Config.prefix();
+pub const KEYS_PREFIX: &str = ObjectKind::Slot.prefix();
+pub const DECISIONS_PREFIX: &str = ObjectKind::Decision.prefix();
 /// Notes about hosts; see `repo::hosts::notes`.
-pub const HOSTS_PREFIX: &str = "hosts/";
+pub const HOSTS_PREFIX: &str = ObjectKind::HostNote.prefix();
 /// What `repair` has replaced; see `repo::objects::aside`.
-pub const ASIDE_PREFIX: &str = "aside/";
+pub const ASIDE_PREFIX: &str = ObjectKind::Aside.prefix();
 
 /// Sanitises a host name for use in an object key: invalid characters become `_`.
 pub fn host_for_key(name: &str) -> String {

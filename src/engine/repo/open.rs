@@ -2,6 +2,7 @@
 //!
 //! Each stage is its own type, so a call that needs the index does not compile without one.
 
+pub mod cache;
 pub mod pin;
 pub mod prefetch;
 pub mod stores;
@@ -24,13 +25,13 @@ use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::SlotError;
 use crate::repo::keys::slots::open::{SlotPreference, open_any};
 use crate::repo::open::pin::{Known, PinError};
-use crate::repo::snapshot::Machine;
 use crate::repo::snapshot::session::SessionError;
-use crate::repo::snapshot::twins;
+use crate::repo::snapshot::{Machine, twins};
 use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
+use crate::store::kind::ObjectKind;
 use crate::sys::file::create_private_dir;
 
 /// This machine's directories for data about repositories.
@@ -205,8 +206,11 @@ impl Repository {
 
     /// The packs in the store, with their lengths; if `surely`, only those that are on enough replicas.
     pub(super) fn stored_packs(&self, needs_quorum: bool) -> Result<HashMap<PackName, u64>, StoreError> {
-        let listed =
-            if needs_quorum { self.client.list_stored("packs/") } else { self.client.list("packs/") }?;
+        let listed = if needs_quorum {
+            self.client.list_stored(ObjectKind::Pack.prefix())
+        } else {
+            self.client.list(ObjectKind::Pack.prefix())
+        }?;
         Ok(listed.iter().filter_map(|meta| Some((pack_name(meta.key.as_str())?, meta.size))).collect())
     }
 }

@@ -7,6 +7,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::base::ids::SnapshotId;
+use crate::store::kind::ObjectKind;
 use crate::text::escape::shell;
 
 /// Maximum number of snapshots or objects in one command; the next run names the rest.
@@ -177,7 +178,7 @@ impl Remedy {
             Remedy::RestoreSlot { slot } => format!(
                 "if the slot was lost, {command} brings it back; if it was deleted on purpose, or `lifeboat \
                  key add` has replaced it, say so with `{}`",
-                Step::from(Remedy::accept(format!("keys/{slot}.age"))).line(repo)
+                Step::from(Remedy::accept(format!("{}{slot}.age", ObjectKind::Slot.prefix()))).line(repo)
             ),
             Remedy::AddKey => format!("with the exported key as --identity, {command} makes a new key slot"),
             Remedy::ReplaceKey { .. } => format!(

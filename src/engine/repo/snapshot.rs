@@ -34,6 +34,7 @@ use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::refetch::{Unread, get_verified};
 use crate::sys::exact_path::from_shown;
 use crate::sys::parallel;
@@ -370,13 +371,18 @@ pub fn id_of(host: &str, random: [u8; 12]) -> SnapshotId {
     SnapshotId(id)
 }
 
+/// Whether `id` was made for `host`.
+pub fn belongs(host: &str, id: &SnapshotId) -> bool {
+    id.0[12..] == id_of(host, [0; 12]).0[12..]
+}
+
 pub fn snapshot_key(host: &str, id: &SnapshotId) -> String {
-    format!("snapshots/{host}/{id}")
+    format!("{}{host}/{id}", ObjectKind::Snapshot.prefix())
 }
 
 /// Parses an object key; `None` if it is not a snapshot's.
 pub fn parse_key(key: &str) -> Option<(&str, SnapshotId)> {
-    let (host, id) = key.strip_prefix("snapshots/")?.split_once('/')?;
+    let (host, id) = key.strip_prefix(ObjectKind::Snapshot.prefix())?.split_once('/')?;
     Some((host, SnapshotId::parse(id)?))
 }
 
@@ -387,7 +393,7 @@ pub(super) fn objects(metas: Vec<ObjectMeta>) -> Vec<(Key, String, SnapshotId)> 
         let (host, id) = parse_key(meta.key.as_str())?;
         Some((meta.key.clone(), host.to_owned(), id))
     };
-    let belongs = |host: &str, id: &SnapshotId| id.0[12..] == id_of(host, [0; 12]).0[12..];
+
     let mut found: Vec<_> = metas.into_iter().filter_map(named).collect();
     let owned = found.iter().filter(|(_, host, id)| belongs(host, id)).map(|(.., id)| *id);
     let owned: HashSet<SnapshotId> = owned.collect();
@@ -472,7 +478,12 @@ pub fn list_again(
     earlier: Vec<Listed>,
 ) -> Result<Vec<Listed>, SnapshotError> {
     keyring.meta_identities("listing snapshots")?;
-    read_listed(client, keyring, client.list("snapshots/").map_err(SnapshotError::Store)?, earlier)
+    read_listed(
+        client,
+        keyring,
+        client.list(ObjectKind::Snapshot.prefix()).map_err(SnapshotError::Store)?,
+        earlier,
+    )
 }
 
 /// Like [`list_again`], for the objects `metas`.

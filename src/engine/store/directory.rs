@@ -13,7 +13,7 @@ use std::fs::{DirBuilder, File};
 use std::io::{self, Read as _, Seek as _, SeekFrom, Write as _};
 use std::ops::Range;
 use std::os::unix::fs::DirBuilderExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -297,33 +297,57 @@ impl Inner {
         }
     }
 
-    /// Adds the objects of one folder to `found` and its subfolders to `pending`. `folder` ends in `/`. Other
-    /// entries, and names that are not valid keys, are skipped.
+    /// Adds the objects of one folder to `found` and its subfolders to `pending`. `folder` ends in `/`. Names
+    /// that are not valid keys are skipped. What is no regular file is listed as empty, so that its reader
+    /// names it; a link that may hide a whole folder fails the listing.
     fn list_folder(
         &self,
         folder: &str,
         found: &mut Vec<ObjectMeta>,
         pending: &mut Vec<String>,
-    ) -> Result<(), io::Error> {
-        let directory = self.folder(folder).map_err(|error| error.source)?;
-        let listing = scan(directory.handle()).map_err(|error| error.source)?;
+    ) -> Result<(), StoreError> {
+        let failed =
+            |error| self.error(if folder.is_empty() { "its objects" } else { folder }, "list", error);
+        let listing = match self.folder(folder).and_then(|directory| scan(directory.handle())) {
+            Ok(listing) => listing,
+            Err(error) => {
+                let mut way = folder.match_indices('/').map(|(end, _)| &folder[..end]);
+                return match (way.find(|path| self.path(path).is_symlink()), error.io_kind()) {
+                    (Some(link), _) => Err(StoreError::link(&self.location, link)),
+                    // The folder was removed, or never existed.
+                    (None, io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => Ok(()),
+                    (None, _) => Err(failed(error.source)),
+                };
+            }
+        };
         if let Some(unseen) =
             listing.errors.into_iter().find(|one| one.error.kind() != io::ErrorKind::NotFound)
         {
-            return Err(unseen.error);
+            return Err(failed(unseen.error));
         }
         for entry in listing.entries {
             let Ok(name) = str::from_utf8(&entry.name) else { continue };
             let Ok(key) = Key::new(format!("{folder}{name}")) else { continue };
-            if entry.stat.kind == FileKind::Dir && key.as_str() != LOST_AND_FOUND && !is_litter_folder(name) {
-                pending.push(format!("{key}/"));
-            } else if !key.is_litter()
-                && let Ok(meta) = self.meta(&key, &entry.stat)
-            {
-                found.push(meta);
+            match entry.stat.kind {
+                FileKind::Dir if key.as_str() == LOST_AND_FOUND || is_litter_folder(name) => {}
+                FileKind::Dir => pending.push(format!("{key}/")),
+                _ if key.is_litter() => {}
+                FileKind::File => {
+                    found.push(ObjectMeta { key, size: entry.stat.size, modified: Some(entry.stat.mtime) })
+                }
+                _ if !key.is_in_repository() => {}
+                FileKind::Symlink if !self.path(key.as_str()).is_file() => {
+                    return Err(StoreError::link(&self.location, key.as_str()));
+                }
+                _ => found.push(ObjectMeta { key, size: 0, modified: None }),
             }
         }
         Ok(())
+    }
+
+    /// Only for finding out what a link is: nothing is read or written by this path.
+    fn path(&self, below: &str) -> PathBuf {
+        Path::new(&self.location).join(below)
     }
 }
 
@@ -384,16 +408,7 @@ impl BlockingStore for DirectoryStore {
         let mut found = Vec::new();
         let mut pending = vec![prefix.to_owned()];
         while let Some(folder) = pending.pop() {
-            match self.0.list_folder(&folder, &mut found, &mut pending) {
-                // The folder was removed, or never existed.
-                Err(error)
-                    if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => {}
-                Err(error) => {
-                    let shown = if folder.is_empty() { "its objects" } else { &folder };
-                    return Err(self.0.error(shown, "list", error));
-                }
-                Ok(()) => {}
-            }
+            self.0.list_folder(&folder, &mut found, &mut pending)?;
         }
         found.sort_unstable_by(|a, b| a.key.cmp(&b.key));
         Ok(found)

@@ -185,7 +185,16 @@ fn describe(location: &str, key: &str, action: &str, why: io::ErrorKind) -> Stri
     }
 }
 
+/// Why a link in the place of a folder fails a listing, and what to do.
+pub const LINK: &str = "it is a symbolic link, and links in a repository are not followed; put the directory \
+                        back, or mount it there with `mount --bind`";
+
 impl StoreError {
+    /// The error of a listing that has met the link `key`.
+    pub fn link(location: &str, key: &str) -> Self {
+        StoreError::Refused { location: location.to_owned(), key: key.to_owned(), why: LINK }
+    }
+
     pub fn kind(&self) -> ErrorKind {
         match self {
             StoreError::NotFound { .. }

@@ -6,6 +6,7 @@
 use std::fmt;
 
 use crate::store::error::StoreError;
+use crate::store::kind::ObjectKind;
 
 /// Maximum key length in bytes (the S3 limit).
 pub const KEY_MAX_BYTES: usize = 1024;
@@ -34,13 +35,18 @@ impl Key {
         &self.0
     }
 
-    /// Whether several hosts may try to create this key, so that one of them has to win: the config, key
-    /// slots, epoch records, and claims and journals of runbooks. Packs, segments, snapshots, sessions,
-    /// decisions and notes about hosts have random names that are used once, and the key of a log's file holds
-    /// its hash. An unknown name counts as contested, to be safe.
+    pub fn kind(&self) -> ObjectKind {
+        ObjectKind::of(&self.0)
+    }
+
+    /// Whether this names an object or a folder of a repository.
+    pub fn is_in_repository(&self) -> bool {
+        ObjectKind::is_top(self.0.split('/').next().unwrap_or_default())
+    }
+
+    /// Whether several hosts may try to create this key, so that one of them has to win.
     pub fn is_contested(&self) -> bool {
-        let folder = self.0.split_once('/').map_or("", |(folder, _)| folder);
-        !matches!(folder, "packs" | "index" | "snapshots" | "sessions" | "decisions" | "hosts" | "wal")
+        self.kind().traits().is_contested
     }
 
     /// True for a file that a file manager or a NAS leaves wherever it looks. Listings leave these out.

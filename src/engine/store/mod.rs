@@ -19,6 +19,7 @@ pub mod draft;
 pub mod error;
 pub mod foreign;
 pub mod key;
+pub mod kind;
 pub mod past;
 pub mod place;
 pub mod prefetch;

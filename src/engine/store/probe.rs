@@ -7,6 +7,7 @@ use crate::base::hex;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 
 const BODY_BYTES: u64 = 64 << 10;
 
@@ -72,12 +73,12 @@ pub fn spare_key(client: &Client) -> Result<Key, StoreError> {
         location: client.location(),
         why: "the operating system provides no random bytes".into(),
     })?;
-    Key::new(format!("probe/{}/spare", hex::encode(&bytes)))
+    Key::new(format!("{}{}/spare", ObjectKind::Probe.prefix(), hex::encode(&bytes)))
 }
 
 /// Deletes an object that was written under a [`spare_key`], and no other.
 pub fn remove(client: &Client, key: &Key) -> Result<(), StoreError> {
-    if key.as_str().starts_with("probe/") { client.delete(key) } else { Ok(()) }
+    if key.kind() == ObjectKind::Probe { client.delete(key) } else { Ok(()) }
 }
 
 fn reads_after_writes(client: &Client, key: &Key, body: &Bytes) -> Result<Option<&'static str>, StoreError> {

@@ -10,6 +10,7 @@ use std::path::Path;
 use ring::rand::{SecureRandom as _, SystemRandom};
 
 use crate::store::key::{Key, RESERVED_SEGMENT};
+use crate::store::kind::ObjectKind;
 use crate::sys::space;
 use crate::sys::target::Target;
 use crate::sys::target::shared::Sharing;
@@ -22,7 +23,7 @@ const ROOM: u64 = 4;
 
 /// Whether `key` may use the reserve: true for records that must be written before anything is deleted.
 pub fn is_for(key: &Key) -> bool {
-    ["epochs/", "decisions/", "keys/", "probe/"].iter().any(|folder| key.as_str().starts_with(folder))
+    key.kind().traits().frees_room
 }
 
 /// Deletes the reserve, if there is one.
@@ -33,12 +34,12 @@ pub fn release(root: &Target) {
 /// Whether the reserve is taken back at once after `key` has used it: the `prune` that follows a `forget` may
 /// be hours away, and other programs may share the disk.
 pub fn must_return_after(key: &Key) -> bool {
-    key.as_str().starts_with("decisions/")
+    key.kind() == ObjectKind::Decision
 }
 
 /// Whether `key` announces a backup, which would use up whatever space the reserve has left free.
 pub fn is_threatened_by(key: &Key) -> bool {
-    key.as_str().starts_with("sessions/")
+    key.kind() == ObjectKind::Session
 }
 
 /// Creates the reserve if it is missing or short, and there is ample room. If `is_urgent`, takes whatever

@@ -6,9 +6,8 @@
 //! given time: in governance mode for everybody without the right to bypass it, in compliance mode for
 //! everybody. The request that writes an object also sets its retention, so that no writer forgets it.
 //!
-//! Objects that a restore needs are locked: packs, segments, snapshots, key slots, the config, runbooks, and
-//! evidence. Sessions and the state of `prune` change often, and are never locked by Lifeboat. A bucket's
-//! default retention may lock them anyway, which does no harm: their old versions stay a while.
+//! `store::kind` says which objects are locked. A bucket's default retention may lock the others too, which
+//! does no harm: their old versions stay a while.
 
 use std::fmt;
 use std::future::ready;
@@ -20,6 +19,7 @@ use bytes::Bytes;
 use crate::base::time::Timestamp;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::Locking;
 use crate::store::{Store, StoreFuture};
 
 /// The longest retention that S3 allows: a hundred years.
@@ -88,12 +88,7 @@ impl LockPolicy {
 
 /// Whether objects with this name are locked if there is a policy.
 pub fn is_locked_kind(key: &Key) -> bool {
-    match key.as_str().split_once('/') {
-        Some((folder, _)) => {
-            matches!(folder, "packs" | "index" | "snapshots" | "keys" | "evidence" | "runbooks" | "wal")
-        }
-        None => key.as_str() == "config",
-    }
+    key.kind().traits().locking != Locking::Never
 }
 
 /// The lock mode and expiry time of one object version.

@@ -30,6 +30,52 @@ pub fn is_alive(pid: u32) -> bool {
     !matches!(rustix::process::test_kill_process(pid), Err(rustix::io::Errno::SRCH))
 }
 
+/// A process, in a form by which another on the same machine can tell later that it has ended.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct ProcessMark {
+    /// A hash of the system's id and name; empty if it has no id.
+    machine: String,
+    boot: String,
+    /// The inode of its namespace of process ids.
+    namespace: u64,
+    pid: u32,
+    /// In clock ticks since the boot: an id may be used again.
+    started: u64,
+}
+
+impl ProcessMark {
+    /// This process; `None` without /proc.
+    pub fn own() -> Option<Self> {
+        let system = fs::read_to_string("/etc/machine-id").ok().filter(|text| text.trim().len() == 32);
+        let machine = system.map(|system| blake3::hash(format!("{system} {}", host_name()).as_bytes()));
+        Some(Self {
+            machine: machine.map(|hash| hash.to_hex()[..16].to_owned()).unwrap_or_default(),
+            boot: boot_id()?,
+            namespace: std::os::unix::fs::MetadataExt::ino(&fs::metadata("/proc/self/ns/pid").ok()?),
+            pid: id(),
+            started: state_of("self")?.1,
+        })
+    }
+
+    /// True only if it ran on this machine, and is known to run no more.
+    pub fn has_ended(&self) -> bool {
+        let Some(own) = Self::own() else { return false };
+        if own.boot != self.boot {
+            return !own.machine.is_empty() && own.machine == self.machine;
+        }
+        let is_other = |(is_zombie, started): (bool, u64)| is_zombie || started != self.started;
+        own.namespace == self.namespace
+            && (!is_alive(self.pid) || state_of(&self.pid.to_string()).is_some_and(is_other))
+    }
+}
+
+/// Whether the process is a zombie, and when it started; see proc_pid_stat(5).
+fn state_of(pid: &str) -> Option<(bool, u64)> {
+    let text = fs::read_to_string(format!("/proc/{pid}/stat")).ok()?;
+    let mut fields = text.rsplit_once(") ")?.1.split(' ');
+    Some((fields.next()? == "Z", fields.nth(18)?.parse().ok()?))
+}
+
 pub fn is_root() -> bool {
     rustix::process::geteuid().is_root()
 }

@@ -2,6 +2,7 @@
 
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use zeroize::Zeroizing;
 
@@ -18,17 +19,17 @@ use crate::cli::values::{parse_end, parse_time};
 use crate::maintain::repair::lost_packs;
 use crate::remake;
 use crate::remake::import::restic::files::Locked;
+use crate::remake::import::restic::linked::LinkedDirectory;
 use crate::remake::import::restic::listing::{Listing, Original};
 use crate::remake::import::restic::{Importer, address, unreadable};
 use crate::repo::layout::host_for_key;
 use crate::repo::open::Repository;
-use crate::store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
+use crate::store::{self, Store};
 use crate::sys::clock::SystemClock;
 use crate::sys::file::{absolute, read_bounded, read_text};
-use crate::sys::parallel;
-use crate::sys::process;
+use crate::sys::{parallel, process};
 use crate::text::{escape, format};
 
 const FILE_MAX_BYTES: u64 = 1 << 20;
@@ -212,16 +213,19 @@ fn find(args: &Args, context: &Context) -> Result<Locked, Failure> {
 }
 
 fn find_at(url: &str, context: &Context) -> Result<Locked, Failure> {
-    let client =
-        store::open(url, false, &context.tuning(None)).and_then(Client::new).map_err(
-            |error| match error {
-                StoreError::NoStore { location } => Failure::new(
-                    ErrorKind::NoRepository,
-                    format!("there is no repository of restic at {location}"),
-                ),
-                error => Failure::of(error.kind(), &error).context("restic's repository"),
-            },
-        )?;
+    let follow = |store: Arc<dyn Store>| match store::directory_of(url) {
+        Some(_) => Arc::new(LinkedDirectory::new(store.location().into())),
+        None => store,
+    };
+    let client = store::open(url, false, &context.tuning(None)).map(follow).and_then(Client::new).map_err(
+        |error| match error {
+            StoreError::NoStore { location } => Failure::new(
+                ErrorKind::NoRepository,
+                format!("there is no repository of restic at {location}"),
+            ),
+            error => Failure::of(error.kind(), &error).context("restic's repository"),
+        },
+    )?;
     Ok(Locked::find(client.with_interrupt(context.interrupt_flag()))?)
 }
 

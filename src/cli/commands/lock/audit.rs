@@ -12,8 +12,11 @@ use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::notifying::Activity;
 use crate::cli::{locks, opening};
 use crate::maintain::lock::audit::{self, Cover, PlaceAudit, Question, SnapshotCover};
+use crate::maintain::lock::chosen::ChosenSnapshots;
 use crate::maintain::lock::references::References;
-use crate::maintain::lock::{self, LockError, Place, protect};
+use crate::maintain::lock::{self, LockError, Place};
+use crate::repo::census::kept::Kept;
+use crate::repo::census::take;
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
@@ -27,18 +30,26 @@ pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> Comm
     let places = locks::places(context, &choice)?;
     let window = locks::ages(args.window.window, &choice, &places).snapshots;
     let within = args.within.unwrap_or_else(|| within_default(&places));
-    let question = Question { within, keep_evidence: locks::ages(None, &choice, &places).evidence };
+
     let interrupt = context.interrupt()?;
     let repository =
         opening::able(context, None, Role::Maintainer, "determining which packs a snapshot needs")?;
+    let census = take::now(&repository)?;
+    let kept = Kept::of(&census, SystemClock.now());
     let indexed = lock::load_index(repository)?;
+    let (keep_evidence, keyring) =
+        (locks::ages(None, &choice, &places).evidence, indexed.repository().keyring());
+    let question = Question { within, keep_evidence, judge: Some((keyring, &kept)) };
     let progress = context.output.progress();
     let locking = lock::Context { monitor: &progress, interrupt };
-    let audits: Vec<PlaceAudit> = protect::read(&indexed, window, SystemClock.now())
-        .and_then(|protected| References::of(&indexed, protected, &locking))
-        .and_then(|references| {
-            places.iter().map(|place| audit_one(question, context, place, &references, &locking)).collect()
-        })?;
+    let audits: Vec<PlaceAudit> = References::of(
+        &indexed,
+        ChosenSnapshots::of(&census, &kept, window),
+        &locking,
+    )
+    .and_then(|references| {
+        places.iter().map(|place| audit_one(question, context, place, &references, &locking)).collect()
+    })?;
     progress.finish();
     let (locking, left_out) =
         (audits.iter().filter(|audit| audit.is_locking), places.len() < choice.urls().count());
@@ -83,7 +94,7 @@ fn within_default(places: &[Place]) -> Duration {
 }
 
 fn audit_one(
-    question: Question,
+    question: Question<'_>,
     context: &Context,
     place: &Place,
     references: &References,
@@ -103,14 +114,12 @@ fn shortfall(audit: &PlaceAudit, within: Duration) -> String {
     }
     let name = audit.name.as_deref().unwrap_or(&audit.location);
     if audit.snapshots.is_empty() {
-        return format!(
-            "{name}: there is no protected snapshot; if any were deleted, see lifeboat recover\n"
-        );
+        return format!("{name}: there is no snapshot; if any were deleted, see lifeboat recover\n");
     }
     let missed = audit.snapshots.iter().filter(|snapshot| snapshot.cover != Cover::Covered).count();
     let mut text = format!(
         "{name}: {missed} of {} not locked for {}; {} their lock before that, {} none or missing\n",
-        format::counted(audit.snapshots.len() as u64, "protected snapshot is", "protected snapshots are"),
+        format::counted(audit.snapshots.len() as u64, "snapshot is", "snapshots are"),
         format::duration(within),
         format::counted(audit.losing, "object loses", "objects lose"),
         format::counted(audit.uncovered, "has", "have"),
@@ -123,20 +132,21 @@ fn describe_audit(context: &Context, audit: &PlaceAudit, within: Duration) -> St
     let style = context.output.style;
     let name = escape::text(audit.name.as_deref().unwrap_or(&audit.location)).into_owned();
     let objects = format::counted(audit.objects, "object", "objects");
-    let snapshots =
-        format::counted(audit.snapshots.len() as u64, "protected snapshot", "protected snapshots");
+    let snapshots = format::counted(audit.snapshots.len() as u64, "snapshot", "snapshots");
     let asked = format::duration(within);
     let missed = audit.snapshots.iter().filter(|snapshot| snapshot.cover != Cover::Covered).count() as u64;
     let verdict = match (audit.is_met(), audit.is_locking) {
         (true, _) => format!("{snapshots} locked for longer than {asked} ({objects})"),
         (false, true) if audit.snapshots.is_empty() => {
-            style.red("there is no protected snapshot; if any were deleted, see lifeboat recover").to_string()
+            style.red("there is no snapshot; if any were deleted, see lifeboat recover").to_string()
         }
         (false, true) if missed == 0 => {
             let records = audit.records.losing + audit.records.uncovered;
             let of = format::counted(audit.records.objects, "record", "records");
-            let text =
-                format!("{} of {of} (evidence, runbooks) not locked for {asked}", format::count(records));
+            let text = format!(
+                "{} of {of} (runbooks, evidence, decisions) not locked for {asked}",
+                format::count(records)
+            );
             format!("{snapshots} locked; {}", style.red(&text))
         }
         (false, true) => {

@@ -1,22 +1,30 @@
-//! `lifeboat lock extend`: renews the locks of everything that protected snapshots need.
+//! `lifeboat lock extend`: renews the locks of everything that must be kept.
 
+use std::collections::HashSet;
 use std::time::Duration;
 
 use serde::Serialize;
 
-use crate::base::error_kind::ErrorKind;
-use crate::base::ids::{ChunkKind, PackName};
+use crate::base::error_kind::{ErrorKind, chain};
+use crate::base::ids::{PackName, SnapshotId};
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::lock::ExtendArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::{locks, opening};
+use crate::maintain::lock::chosen::ChosenSnapshots;
 use crate::maintain::lock::extend::{self, ExtendPlan, Extended, ObjectFailure};
 use crate::maintain::lock::references::References;
 use crate::maintain::lock::versions::{self, HiddenObjects};
-use crate::maintain::lock::{self, LockError, Place, protect, scope};
+use crate::maintain::lock::{self, LockError, Place, scope};
+use crate::repo::census::kept::Kept;
+use crate::repo::census::take;
+use crate::repo::keys::keyring::Keyring;
 use crate::repo::read::IndexedRepository;
+use crate::repo::snapshot::parse_key;
+use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::vault::LockPolicy;
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
@@ -42,20 +50,26 @@ pub fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandR
         return Err(locks::no_policy());
     }
     let window = locks::ages(args.window.window, &choice, &places).snapshots;
-    let wanted = Wanted { window, keep_evidence: locks::ages(None, &choice, &places).evidence };
+
     let interrupt = context.interrupt()?;
     let repository = opening::repository(context, None, Role::Maintainer)?;
+    // Whatever keeps the snapshots from being read must not keep the locks from being renewed.
+    let census = (repository.keyring().role() >= Role::Maintainer).then(|| take::now(&repository));
+    let failed = census.as_ref().and_then(|census| census.as_ref().err());
+    let failed = failed.map(|error| ObjectFailure::new(ObjectKind::Snapshot.prefix(), chain(error)));
+    let census = census.and_then(Result::ok).map(|census| (Kept::of(&census, SystemClock.now()), census));
     let indexed = lock::load_index(repository)?;
     let progress = context.output.progress();
     let renewing = lock::Context { monitor: &progress, interrupt };
-    let needed = needed_packs(args, &indexed, window, &renewing);
-    let (rows, unreadable) = needed.and_then(|(packs, unreadable)| {
-        locking
-            .iter()
-            .map(|(place, policy)| renew(args, context, (place, policy), wanted, &packs, &renewing))
-            .collect::<Result<Vec<Row>, LockError>>()
-            .map(|rows| (rows, unreadable))
-    })?;
+    let chosen =
+        census.as_ref().filter(|_| !args.all).map(|(kept, census)| ChosenSnapshots::of(census, kept, window));
+    let (mut wanted, mut unreadable) = wanted(&indexed, chosen, &renewing)?;
+    unreadable.extend(failed);
+    wanted.keep_evidence = locks::ages(None, &choice, &places).evidence;
+    wanted.judge = census.as_ref().map(|(kept, _)| (indexed.repository().keyring(), kept));
+    let rows =
+        locking.iter().map(|(place, policy)| renew(args, context, (place, policy), &wanted, &renewing));
+    let rows = rows.collect::<Result<Vec<Row>, LockError>>()?;
     progress.finish();
     let failed = !unreadable.is_empty() || rows.iter().any(|row| !row.failures.is_empty());
     found.push_str(&shortfall(&unreadable, &rows));
@@ -73,19 +87,19 @@ pub fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandR
     Ok(if failed { Outcome::Told(ErrorKind::Objective) } else { Outcome::Done })
 }
 
-/// The packs that protected snapshots need: the exact set if trees can be read, otherwise every pack in the
-/// index. Also returns the snapshots that were unexpectedly unreadable.
-fn needed_packs(
-    args: &ExtendArgs,
+/// What the `chosen` snapshots need; everything in the index if there is no choice, or one of them cannot be
+/// read. Also returns those.
+fn wanted<'a>(
     repository: &IndexedRepository,
-    window: Duration,
+    chosen: Option<ChosenSnapshots>,
     renewing: &lock::Context<'_>,
-) -> Result<(Vec<PackName>, Vec<ObjectFailure>), LockError> {
-    if args.all || repository.identities(ChunkKind::Meta).is_err() {
-        return Ok((repository.index().live_packs(), Vec::new()));
-    }
-    let protected = protect::read(repository, window, SystemClock.now())?;
-    References::of(repository, protected, renewing)?.to_lock(repository)
+) -> Result<(Wanted<'a>, Vec<ObjectFailure>), LockError> {
+    let Some(chosen) = chosen else {
+        return Ok((Wanted { packs: repository.index().live_packs(), ..Wanted::default() }, Vec::new()));
+    };
+    let ids = chosen.snapshots.iter().map(|one| one.id).collect();
+    let (packs, unreadable) = References::of(repository, chosen, renewing)?.to_lock(repository)?;
+    Ok((Wanted { packs, snapshots: unreadable.is_empty().then_some(ids), ..Wanted::default() }, unreadable))
 }
 
 /// Summarises the locking failures: for each store, the count and the first failure.
@@ -112,32 +126,38 @@ fn report_unreadable(context: &Context, unreadable: &[ObjectFailure]) {
     }
 }
 
-/// Age limits for the snapshots and evidence whose locks are renewed.
-#[derive(Clone, Copy)]
-struct Wanted {
-    window: Duration,
+/// What is renewed beside the objects that every snapshot needs.
+#[derive(Default)]
+struct Wanted<'a> {
+    packs: Vec<PackName>,
+    /// `None` for all.
+    snapshots: Option<HashSet<SnapshotId>>,
     keep_evidence: Duration,
+    judge: Option<(&'a Keyring, &'a Kept)>,
 }
 
 fn renew(
     args: &ExtendArgs,
     context: &Context,
     (place, policy): (&Place, &LockPolicy),
-    wanted: Wanted,
-    packs: &[PackName],
+    wanted: &Wanted<'_>,
     renewing: &lock::Context<'_>,
 ) -> Result<Row, LockError> {
     let now = SystemClock.now();
     let mut ledger = locks::ledger(context, place);
     let mut keys = scope::common(place)?;
     keys.extend(scope::records(place, wanted.keep_evidence, now)?);
-    let snapshots = scope::snapshots_by_listing(place, wanted.window, now)?;
+    let snapshots = scope::all_snapshots(place)?;
     let vanished = if snapshots.is_empty() { versions::vanished(place)? } else { None };
-    keys.extend(snapshots);
-    keys.extend(scope::packs(packs.iter().copied())?);
+    let is_chosen = |key: &Key| {
+        let id = parse_key(key.as_str()).map(|(_, id)| id);
+        wanted.snapshots.as_ref().zip(id).is_none_or(|(chosen, id)| chosen.contains(&id))
+    };
+    keys.extend(snapshots.into_iter().filter(is_chosen));
+    keys.extend(scope::packs(wanted.packs.iter().copied())?);
     let mut plan = extend::plan(place, policy, &keys, &mut ledger, now, renewing)?;
     plan.troubles.extend(vanished);
-    let struck = HiddenObjects::of(place, now.minus(wanted.keep_evidence))?;
+    let struck = HiddenObjects::of(place, now.minus(wanted.keep_evidence), wanted.judge)?;
     plan.troubles.extend(struck.troubles(&keys));
     let done = if args.dry_run {
         Extended { renewed: 0, troubles: plan.troubles.clone() }

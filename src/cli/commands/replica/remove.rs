@@ -12,6 +12,7 @@ use crate::crypto::derive::random_bytes;
 use crate::repo::census::clearance::{Clearance, Redundant};
 use crate::store::client::Client;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::replicas::compare::{Compared, Comparison, Depth};
 use crate::store::replicas::spec;
 use crate::text::{escape, format};
@@ -124,7 +125,7 @@ fn judge(
 /// Fails if an object written to `single`, the replica `at`, appears on another replica: a link, a mount or
 /// a second host name can give one store two addresses.
 fn refuse_alias(client: &Client, at: usize, single: &Client) -> Result<(), Failure> {
-    let probe = Key::new(format!("probe/{}", hex::encode(&random_bytes::<16>())))?;
+    let probe = Key::new(format!("{}{}", ObjectKind::Probe.prefix(), hex::encode(&random_bytes::<16>())))?;
     single.create(&probe, "lifeboat replica remove".into())?;
     let members = replicas::set_of(client)?.members();
     let mut others = (0..members.len()).filter(|other| *other != at && members[*other].store().is_some());

@@ -8,9 +8,11 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
+use crate::maintain::needs;
+use crate::maintain::needs::Needs;
 use crate::maintain::replicas::heal;
-use crate::maintain::replicas::minority;
 use crate::repo::census::clearance::Clearance;
+use crate::repo::census::kept::Need;
 use crate::store::client::Client;
 use crate::store::replicas::compare::{Compared, Comparison, Depth};
 use crate::store::replicas::spec::ReplicaSpec;
@@ -133,17 +135,12 @@ pub fn compare_and_clear(
     replicas::set_of(client)?;
     let interrupt = context.interrupt()?;
     let mut compared = heal::compare(client, depth, &context.output.progress(), interrupt)?;
-    let (extra, mut clearance) = (compared.extra(), None);
-    if extra
-        .iter()
-        .any(|key| minority::holds_data(key) || key.starts_with("index/") || key.starts_with("decisions/"))
-    {
+    let extra = compared.extra();
+    let mut needs = Needs::without_key(&extra);
+    if !needs.with(Need::Unknown).is_empty() {
         let opened = opening::repository(context, None, Role::Maintainer);
-        match opened.and_then(|repository| Ok(minority::judge(&repository, &extra, interrupt)?)) {
-            Ok(verdicts) => {
-                compared.settle(&verdicts.needed, &verdicts.garbage);
-                clearance = verdicts.clearance;
-            }
+        match opened.and_then(|repository| Ok(needs::judge_now(&repository, &extra, interrupt)?)) {
+            Ok(judged) => needs = judged,
             Err(failure) => context.output.warning(&format!(
                 "too few replicas have {}; a maintainer's key is needed to tell loss from deletion: {}",
                 format::counted(extra.len() as u64, "object", "objects"),
@@ -151,14 +148,15 @@ pub fn compare_and_clear(
             )),
         }
     }
-    Ok((compared, clearance))
+    compared.settle(&needs.with(Need::Needed), &needs.with(Need::Garbage), &needs.with(Need::Optional));
+    Ok((compared, needs.clearance))
 }
 
 /// Maps a comparison to the command's outcome.
 pub fn outcome(comparison: &Comparison) -> Outcome {
     if comparison.replicas.iter().any(Compared::is_damaged) {
         Outcome::Told(ErrorKind::Damage)
-    } else if comparison.is_same() && !comparison.extra().iter().any(|key| minority::holds_data(key)) {
+    } else if comparison.is_same() && comparison.is_settled() {
         Outcome::Done
     } else {
         Outcome::Told(ErrorKind::Degraded)

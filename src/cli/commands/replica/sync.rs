@@ -5,16 +5,15 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use crate::base::error_kind::{ErrorKind, chain};
-use crate::base::monitor::Event;
-use crate::base::monitor::Monitor as _;
+use crate::base::monitor::{Event, Monitor as _};
 use crate::base::role::Role;
 use crate::cli::commands::replica::{SyncArgs, status};
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::{opening, replicas};
 use crate::health::record::{Figures, Replica};
+use crate::maintain::needs;
 use crate::maintain::replicas::heal::{Healed, heal};
-use crate::maintain::replicas::minority;
 use crate::repo::census::clearance::Clearance;
 use crate::repo::keys::slots::removal;
 use crate::repo::objects::spare;
@@ -137,7 +136,7 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
     let also: BTreeSet<String> =
         compared.replicas.iter().flat_map(|one| &one.missing).chain(asked).cloned().collect();
     // Extra objects that are not copied may be the last copies of data that the other replicas lost.
-    let is_sure = compared.extra().difference(&also).all(|key| !minority::holds_data(key));
+    let is_sure = compared.unsettled().is_subset(&also);
     if !is_sure {
         context
             .output
@@ -168,7 +167,7 @@ fn sync(args: &SyncArgs, context: &Context, client: &Client) -> Result<Vec<Synce
 /// Deletes the records that `prune` deleted while this replica was away; returns their number. Other hosts
 /// cannot tell them from records that most replicas have lost, and would raise an alarm after every backup.
 fn delete_records(context: &Context, client: &Client, clearance: &Clearance, replica: &Compared) -> u64 {
-    let records = replica.garbage.iter().filter(|key| minority::is_record(key));
+    let records = replica.garbage.iter().filter(|key| needs::goes_at_once(key));
     let mut count = 0;
     // In reverse order, a snapshot goes before the decision that hides it, and a spare before its original.
     for name in records.rev() {

@@ -14,6 +14,7 @@ use crate::crypto::identities::IdentitySet;
 use crate::repo::config::fingerprint;
 use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::keys::keyring::Keyring;
+use crate::store::kind::ObjectKind;
 use crate::sys::file::read_text;
 use crate::text::escape;
 
@@ -100,7 +101,7 @@ pub fn admitted(
     repository.keyring().need_host(&invitation.host)?;
     let host = &invitation.host;
     if context.settings()?.job.is_empty()
-        && !repository.client().list(&format!("snapshots/{host}/"))?.is_empty()
+        && !repository.client().list(&format!("{}{host}/", ObjectKind::Snapshot.prefix()))?.is_empty()
     {
         context.output.warning(&format!(
             "{host} already has backups here; unless this machine replaces it, give it a name and a file of \

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 use crate::base::limits::META_PACK_DIGIT;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
+use crate::store::kind::ObjectKind;
 use crate::store::s3::options::S3Options;
 
 const CLASSES: [&str; 6] =
@@ -70,7 +71,7 @@ fn rules(prefix: &str, args: &Args) -> Value {
         json!({
             "ID": format!("lifeboat-{repository}-contents-{digit}"),
             "Status": "Enabled",
-            "Filter": { "Prefix": format!("{prefix}packs/{digit}") },
+            "Filter": { "Prefix": format!("{prefix}{}{digit}", ObjectKind::Pack.prefix()) },
             "Transitions": [{ "Days": args.after_days, "StorageClass": args.class }],
         })
     };

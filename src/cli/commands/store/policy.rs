@@ -14,6 +14,7 @@ use crate::cli::commands::store::PolicyArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::repo::keys::rights;
+use crate::store::kind::ObjectKind;
 use crate::store::rights::{Act, Grant};
 use crate::store::s3::options::S3Options;
 use crate::store::vault::LockPolicy;
@@ -48,17 +49,13 @@ struct Place<'a> {
     prefix: &'a str,
 }
 
-/// The objects that are locked: see `store::vault::is_locked_kind`.
-const LOCKED: &[&str] =
-    &["packs/*", "index/*", "snapshots/*", "keys/*", "evidence/*", "runbooks/*", "wal/*", "config"];
-
 fn policy(role: Role, host: &str, place: &Place<'_>, lock: Option<LockPolicy>) -> Value {
     let arn = format!("arn:{}:s3:::{}", place.partition, place.bucket);
     let maker = Maker { arn, prefix: place.prefix };
     let mut statements = vec![maker.list("List", "s3:ListBucket")];
     statements.extend(rights::grants(role, host).iter().map(|grant| maker.statement(grant)));
     if let Some(lock) = lock {
-        statements.push(maker.allow("SeeLocks", &["s3:GetObjectRetention"], LOCKED));
+        statements.push(maker.on_locked("SeeLocks", "s3:GetObjectRetention"));
         statements.push(maker.lock("Lock", lock));
         let bucket = ["s3:GetBucketVersioning", "s3:GetBucketObjectLockConfiguration"];
         let arn = &maker.arn;
@@ -111,6 +108,12 @@ impl Maker<'_> {
         json!({ "Sid": sid, "Effect": "Allow", "Action": actions, "Resource": resources })
     }
 
+    /// Allows `action` on the objects that are locked.
+    fn on_locked(&self, sid: &str, action: &str) -> Value {
+        let patterns: Vec<String> = ObjectKind::locked().map(ObjectKind::pattern).collect();
+        self.allow(sid, &[action], &patterns.iter().map(String::as_str).collect::<Vec<_>>())
+    }
+
     /// Allows writes that do not overwrite anything.
     fn create(&self, sid: &str, keys: &[&str]) -> Value {
         let mut statement = self.allow(sid, &["s3:PutObject"], keys);
@@ -121,7 +124,7 @@ impl Maker<'_> {
     /// Allows retention in the configured mode and for the configured time, plus a day for clock skew.
     fn lock(&self, sid: &str, lock: LockPolicy) -> Value {
         let days = lock.duration.as_secs().div_ceil(86_400) + 1;
-        let mut statement = self.allow(sid, &["s3:PutObjectRetention"], LOCKED);
+        let mut statement = self.on_locked(sid, "s3:PutObjectRetention");
         statement["Condition"] = json!({
             "StringEquals": { "s3:object-lock-mode": lock.mode.as_str().to_uppercase() },
             "NumericLessThanEquals": { "s3:object-lock-remaining-retention-days": days.to_string() },

@@ -13,6 +13,7 @@ use crate::repo::census::{Census, Standing, take};
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::{Snapshot, snapshot_key};
 use crate::repo::validity::visible::describe_revoked;
+use crate::store::kind::ObjectKind;
 use crate::text::format;
 
 /// Reads every snapshot and reports what the census finds; returns the visible snapshots, oldest first.
@@ -47,7 +48,7 @@ pub fn check_snapshots(
     report_forks(&census, findings);
     if census.is_bare() && findings.counts.sessions == 0 && !published.described.is_empty() {
         let what = "the repository has data, but no snapshot";
-        let finding = findings.damage("no-snapshot", "snapshots/", what, Remedy::Backup);
+        let finding = findings.damage("no-snapshot", ObjectKind::Snapshot.prefix(), what, Remedy::Backup);
         findings.explain(finding, "nothing can be restored");
     }
     // After a `prune`, the segments of a forgotten snapshot stay for as long as others need its packs.
@@ -64,7 +65,9 @@ fn report_loss(trace: &Trace, findings: &mut Findings) {
     findings.concerns(finding, trace.parts());
     findings.notes(finding, trace.witnesses());
     match trace {
-        Trace::Expected { id } => findings.loses_snapshot(finding, &id.to_string()),
+        Trace::Expected { id } | Trace::Finished { id, .. } | Trace::Returned { id, .. } => {
+            findings.loses_snapshot(finding, &id.to_string());
+        }
         Trace::Head { host, id, followers } => {
             findings
                 .successors
@@ -129,7 +132,8 @@ fn report_forks(census: &Census, findings: &mut Findings) {
         };
         let advice = "this happens after a machine was cloned, or its state directory was lost or \
                       restored; otherwise somebody else is using that host's key";
-        let finding = findings.warning(code, format!("snapshots/{host}/"), what, advice);
+        let finding =
+            findings.warning(code, format!("{}{host}/", ObjectKind::Snapshot.prefix()), what, advice);
         findings.explain(finding, NO_LOSS);
     }
 }

@@ -9,28 +9,27 @@ use crate::base::ids::{PackName, SegmentName, SnapshotId};
 use crate::base::limits;
 use crate::index::rows::PackRow;
 use crate::index::segment::segment_name;
-use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::places::Damage;
 use crate::maintain::check::reindex::reindex;
 use crate::maintain::check::report::{Findings, NO_LOSS};
-use crate::maintain::check::spares;
+use crate::maintain::check::{Context, spares};
 use crate::pack::reader::{pack_key, pack_name};
 use crate::repo::hosts::notes;
 use crate::repo::keys::slots::companions::is_companion;
 use crate::repo::keys::slots::name::SlotName;
 use crate::repo::objects::copies::{has_copies, sound_directory};
-use crate::repo::objects::record;
-use crate::repo::objects::spare;
+use crate::repo::objects::{record, spare};
 use crate::repo::remedy::Remedy;
-use crate::repo::snapshot;
 use crate::repo::snapshot::session::{SESSION_CONTEXT, SessionRecord, parse_session_key};
 use crate::repo::validity::epoch;
 use crate::repo::validity::epoch_store::{self, EpochError, Standing, standing};
 use crate::repo::validity::visible::Visibility;
-use crate::repo::{early, layout, wal};
+use crate::repo::{early, snapshot};
 use crate::store::ObjectMeta;
 use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::text::format;
 
 /// Sessions older than this are mentioned in the report.
@@ -62,7 +61,9 @@ pub fn check_objects(context: &Context<'_>, findings: &mut Findings) -> Result<L
             listing.packs.insert(name, meta.size);
         } else if let Some(name) = segment_name(key) {
             listing.segments.push((name, meta.size));
-        } else if let Some(name) = key.strip_prefix("keys/").and_then(|name| name.strip_suffix(".age")) {
+        } else if let Some(name) =
+            key.strip_prefix(ObjectKind::Slot.prefix()).and_then(|name| name.strip_suffix(".age"))
+        {
             check_slot(meta, name, findings);
         } else if let Some(id) = parse_session_key(key).map(|(_, id)| id).or(early::session_id(key)) {
             check_session(context, meta, id, findings)?;
@@ -80,7 +81,7 @@ pub fn check_objects(context: &Context<'_>, findings: &mut Findings) -> Result<L
     spares::check_spares(context, &listed, findings)?;
     if findings.counts.slots == 0 {
         let what = "there is no key slot: nobody can open the repository";
-        findings.damage("no-slot", "keys/", what, Remedy::AddKey);
+        findings.damage("no-slot", ObjectKind::Slot.prefix(), what, Remedy::AddKey);
     }
     check_epoch(context, &mut listing, findings);
     findings.counts.packs = listing.packs.len() as u64;
@@ -96,7 +97,7 @@ pub fn rescue_misfits(context: &Context<'_>) -> Result<bool, CheckError> {
     if !has_copies(client) {
         return Ok(false);
     }
-    let listed = client.list("packs/")?;
+    let listed = client.list(ObjectKind::Pack.prefix())?;
     let stored: HashMap<_, _> = listed.iter().map(|meta| (pack_name(meta.key.as_str()), meta)).collect();
     let rescue = |row: &&PackRow| {
         let Some(meta) = stored.get(&Some(row.name)).filter(|meta| meta.size != row.sealed_len) else {
@@ -109,16 +110,24 @@ pub fn rescue_misfits(context: &Context<'_>) -> Result<bool, CheckError> {
 }
 
 fn is_known(key: &str) -> bool {
-    key == "config"
-        || snapshot::parse_key(key).is_some()
-        || notes::parse_key(key).is_some()
-        || is_companion(key)
-        || key.starts_with(wal::PREFIX)
-        || early::is_known(key)
-        || spare::original_of(key).is_some()
-        || [epoch::PREFIX, layout::DECISIONS_PREFIX, layout::ASIDE_PREFIX, "evidence/", "runbooks/"]
-            .iter()
-            .any(|prefix| key.starts_with(prefix))
+    match ObjectKind::of(key) {
+        // Those with valid names have been counted.
+        ObjectKind::Pack | ObjectKind::Segment | ObjectKind::Session => false,
+        ObjectKind::Snapshot => snapshot::parse_key(key).is_some(),
+        ObjectKind::HostNote => notes::parse_key(key).is_some(),
+        ObjectKind::Slot => is_companion(key) || spare::original_of(key).is_some(),
+        ObjectKind::Barrier | ObjectKind::EarlyClaim => early::is_known(key),
+        ObjectKind::Config
+        | ObjectKind::Generation
+        | ObjectKind::Epoch
+        | ObjectKind::Decision
+        | ObjectKind::Evidence
+        | ObjectKind::Runbook
+        | ObjectKind::Log
+        | ObjectKind::Aside
+        | ObjectKind::Parity => true,
+        ObjectKind::Probe | ObjectKind::Foreign => false,
+    }
 }
 
 /// Counts a key slot and checks its name. `check_spares` checks its contents.
@@ -160,7 +169,7 @@ fn check_session(
         Ok((record, _)) if id != record.id => Some("it is the record of another session".to_owned()),
         Ok((record, _)) => {
             let age_seconds = context.now.seconds.saturating_sub(record.started.seconds);
-            if age_seconds > STALE_SECONDS {
+            if age_seconds > STALE_SECONDS && record.failed.is_none() {
                 findings.remark(format!(
                     "{key}: host {} began a backup {} days ago that has not ended; if none is running \
                      there, it was interrupted, and the collector will remove it",
@@ -217,12 +226,21 @@ pub fn check_packs(context: &Context<'_>, listing: &Listing, findings: &mut Find
     for same in packs.chunk_by(|one, next| one.name == next.name).filter(|same| !same.iter().any(fits)) {
         let pack = &same[0];
         let (code, what) = match listing.packs.get(&pack.name) {
-            Some(size) => ("pack-size", format!("it has {size} bytes and should have {}", pack.sealed_len)),
+            Some(size) => ("pack-size", wrong_size(context, pack, *size)),
             None if is_collected(&pack.name) => continue,
             None => ("pack-missing", "it is not in the store".to_owned()),
         };
         let id = findings.damage(code, pack_key(&pack.name), what, Remedy::Repair);
         damage.pack(pack.name, id);
+    }
+}
+
+/// What is wrong with a pack that is listed with this `size`. What is no regular file is listed as empty.
+fn wrong_size(context: &Context<'_>, pack: &PackRow, size: u64) -> String {
+    let stat = || context.repository.repository().client().stat(&Key::new(pack_key(&pack.name))?);
+    match (size == 0).then(stat) {
+        Some(Err(StoreError::Refused { why, .. })) => why.to_owned(),
+        _ => format!("it has {size} bytes and should have {}", pack.sealed_len),
     }
 }
 
@@ -254,7 +272,7 @@ pub fn check_strays(
         let what = format!("{count} in no segment of the index");
         let reindexed = if may_reindex { reindex(context, &needed)? } else { 0 };
         let remedy = if reindexed == needed.len() { Remedy::None } else { Remedy::Repair };
-        let id = findings.damage("pack-unindexed", "packs/", what, remedy);
+        let id = findings.damage("pack-unindexed", ObjectKind::Pack.prefix(), what, remedy);
         let text = match reindexed {
             reindexed if may_reindex && reindexed < needed.len() => {
                 format!("{} of them could not be verified", needed.len() - reindexed)
@@ -269,7 +287,7 @@ pub fn check_strays(
     if !idle.is_empty() {
         let count = format::counted(idle.len() as u64, "pack is", "packs are");
         let what = format!("{count} in no segment of the index");
-        let id = findings.warning("pack-unindexed", "packs/", what, STRAY_ADVICE);
+        let id = findings.warning("pack-unindexed", ObjectKind::Pack.prefix(), what, STRAY_ADVICE);
         let text = if used.is_some() { "no snapshot needs them: " } else { "" };
         findings.explain(id, format!("{text}{}", names(&idle)));
         findings.concerns(id, idle.iter().map(pack_key));

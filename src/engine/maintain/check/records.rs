@@ -14,12 +14,13 @@ use crate::repo::objects::noted;
 use crate::repo::remedy::Remedy;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::sys::parallel;
 
 /// Number of concurrent reads: on a remote store each record costs a round trip.
 const READERS: usize = 16;
 /// What checks have noted for each other, and the next one finds out again.
-const NOTES_PREFIX: &str = "evidence/checks/";
+const NOTES_PREFIX: &str = "checks/";
 
 /// Reads and verifies all runbooks and, if `reads_evidence`, every other record.
 pub fn check_records(
@@ -58,7 +59,12 @@ pub fn check_records(
             // A key without the required role, or a record deleted since the listing, is not damage.
             error => error.kind() == ErrorKind::Damage,
         };
-        if is_damage && key.as_str().starts_with(NOTES_PREFIX) {
+        if is_damage
+            && key
+                .as_str()
+                .strip_prefix(ObjectKind::Evidence.prefix())
+                .is_some_and(|rest| rest.starts_with(NOTES_PREFIX))
+        {
             findings.useless("record-damaged", key.as_str(), what);
         } else if is_damage {
             findings.damage("record-damaged", key.as_str(), what, Remedy::accept(key.as_str()));

@@ -398,7 +398,9 @@ impl Findings {
         known.snapshots =
             snapshots.iter().map(|one| one.id).filter(|id| self.affected.contains(id)).collect();
         let found: HashSet<String> = self.list.iter().map(Finding::key).collect();
-        let is_of_record = |key: &str| key.starts_with("snapshot-missing ") || key.starts_with("chain-gap ");
+        let is_of_record = |key: &str| {
+            ["snapshot-missing ", "snapshot-unlisted ", "chain-gap "].iter().any(|code| key.starts_with(code))
+        };
         known.accepted.retain(|key, _| !is_of_record(key) || found.contains(key));
     }
 

@@ -6,12 +6,11 @@ use crate::maintain::check::Context;
 use crate::maintain::check::error::CheckError;
 use crate::maintain::check::report::Findings;
 use crate::maintain::pairs::{self, Loss, State};
-use crate::repo::layout::{self, CONFIG_KEY};
 use crate::repo::objects::spare::{Pair, spare_key};
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::SnapshotError;
-use crate::repo::validity::epoch;
 use crate::store::ObjectMeta;
+use crate::store::kind::ObjectKind;
 use crate::text::format;
 
 pub fn check_spares(
@@ -69,10 +68,10 @@ pub fn check_spares(
 }
 
 fn code(key: &str) -> &'static str {
-    match key {
-        CONFIG_KEY => "config-damaged",
-        key if key.starts_with(epoch::PREFIX) => "epoch-damaged",
-        key if key.starts_with(layout::DECISIONS_PREFIX) => "decision-damaged",
-        _ => "slot-damaged",
-    }
+    let kinds = [
+        (ObjectKind::Config, "config-damaged"),
+        (ObjectKind::Epoch, "epoch-damaged"),
+        (ObjectKind::Decision, "decision-damaged"),
+    ];
+    kinds.iter().find(|(kind, _)| *kind == ObjectKind::of(key)).map_or("slot-damaged", |(_, code)| code)
 }

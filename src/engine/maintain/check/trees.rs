@@ -19,6 +19,7 @@ use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::{Snapshot, snapshot_key};
 use crate::repo::tree::lookup::show;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
+use crate::store::kind::ObjectKind;
 
 /// Maximum findings remembered per tree.
 const CAUSES_MAX: usize = 64;
@@ -299,7 +300,7 @@ impl Walk<'_, '_> {
         let finding = *self.missing.get_or_insert_with(|| {
             findings.damage(
                 "chunk-missing",
-                "index/",
+                ObjectKind::Segment.prefix(),
                 "snapshots need chunks that no pack has",
                 Remedy::Repair,
             )

@@ -8,6 +8,7 @@ use crate::base::ids::{SegmentName, SnapshotId};
 use crate::compress::CompressError;
 use crate::crypto::error::CryptoError;
 use crate::index::segment::SegmentError;
+use crate::repo::hosts::HostsError;
 use crate::repo::keys::keyring::KeyError;
 use crate::repo::open::OpenError;
 use crate::repo::read::ReadError;
@@ -32,6 +33,8 @@ pub enum CollectError {
     Decisions(#[from] DecisionError),
     #[error(transparent)]
     Log(#[from] WalError),
+    #[error(transparent)]
+    Hosts(#[from] HostsError),
     #[error(transparent)]
     Open(#[from] OpenError),
     #[error(transparent)]
@@ -143,6 +146,7 @@ impl CollectError {
             CollectError::Epoch(error) => error.kind(),
             CollectError::Decisions(error) => error.kind(),
             CollectError::Log(error) => error.kind(),
+            CollectError::Hosts(error) => error.kind(),
             CollectError::Open(error) => error.kind(),
             CollectError::Snapshots(error) | CollectError::Snapshot { source: error, .. } => error.kind(),
             CollectError::Damaged { source, .. } | CollectError::Unread { source, .. } => source.kind(),

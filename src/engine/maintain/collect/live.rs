@@ -3,19 +3,21 @@
 use std::collections::HashSet;
 
 use crate::base::ids::SnapshotId;
+use crate::base::time::Timestamp;
 use crate::maintain::collect::CollectOptions;
 use crate::maintain::collect::error::CollectError;
 use crate::repo::census::clearance::{Clearance, Refusal, Revoked};
+use crate::repo::census::kept::Kept;
 use crate::repo::census::{Census, Standing, take};
 use crate::repo::open::Repository;
-use crate::repo::snapshot::{Listed, Snapshot};
+use crate::repo::snapshot::Listed;
 
 /// The snapshots at one moment, all accounted for.
 pub(super) struct Live {
     pub census: Census,
     pub clearance: Clearance,
-    /// The visible ones, sorted by id.
-    pub snapshots: Vec<Snapshot>,
+    /// A collection keeps only what is shown: it gives up the snapshots that `undelete` could bring back.
+    pub kept: Kept,
 }
 
 impl Live {
@@ -24,6 +26,7 @@ impl Live {
         repository: &Repository,
         options: &CollectOptions,
         earlier: Vec<Listed>,
+        now: Timestamp,
     ) -> Result<Self, CollectError> {
         let census = take::again(repository, earlier)?;
         let count = census.snapshots(Standing::Revoked).count();
@@ -33,25 +36,25 @@ impl Live {
             Ok(clearance) => clearance,
             Err(refusal) => return Err(refused(refusal, census)),
         };
-        let mut snapshots: Vec<Snapshot> = census.snapshots(Standing::There).cloned().collect();
-        snapshots.sort_unstable_by_key(|snapshot| snapshot.id);
-        Ok(Self { census, clearance, snapshots })
+        Ok(Self { kept: Kept::of(&census, now), census, clearance })
     }
 
     /// True if a visible snapshot lacks data that a forgotten version of it refers to.
     pub fn has_replaced(&self, repository: &Repository) -> bool {
         let forgotten = || self.census.snapshots(Standing::Forgotten);
-        let mut incomplete = self.snapshots.iter().filter(|one| one.is_incomplete_version());
+        let mut incomplete = self.kept.shown.iter().filter(|one| one.is_incomplete_version());
         incomplete.any(|new| forgotten().any(|old| new.has_lost_more_than(old, repository.id())))
     }
 
     /// The number of stored snapshots that are not visible.
     pub fn hidden(&self) -> usize {
-        self.census.stored().count() - self.snapshots.len()
+        self.census.stored().count() - self.kept.shown.len()
     }
 
     pub fn ids(&self) -> Vec<SnapshotId> {
-        self.snapshots.iter().map(|snapshot| snapshot.id).collect()
+        let mut ids: Vec<SnapshotId> = self.kept.shown.iter().map(|snapshot| snapshot.id).collect();
+        ids.sort_unstable();
+        ids
     }
 
     pub fn stored_ids(&self) -> HashSet<SnapshotId> {

@@ -38,6 +38,7 @@ use crate::repo::snapshot::Listed;
 use crate::repo::validity::epoch::{Epoch, ListName, Step};
 use crate::repo::validity::epoch_store::{self, EpochError, Newest};
 use crate::store::error::StoreError;
+use crate::store::kind::ObjectKind;
 
 #[derive(Clone, Copy)]
 pub struct Context<'a> {
@@ -228,7 +229,8 @@ impl<'a> Run<'a> {
 
     /// The snapshots, from a new listing. Fails if nothing may be deleted.
     fn live(&mut self) -> Result<Live, CollectError> {
-        let live = Live::take(self.context.repository, &self.options, std::mem::take(&mut self.listed))?;
+        let (earlier, now) = (std::mem::take(&mut self.listed), self.context.clock.now());
+        let live = Live::take(self.context.repository, &self.options, earlier, now)?;
         // With a ledger, the census has judged each snapshot that is gone.
         self.knows_snapshots |= !live.census.is_bare() || !live.census.visibility().ledger.is_empty();
         Ok(live)
@@ -237,7 +239,7 @@ impl<'a> Run<'a> {
     /// Like [`Self::live`], but fails unless the snapshots may decide which packs are garbage.
     fn live_to_judge_packs(&mut self) -> Result<Live, CollectError> {
         let (live, repository) = (self.live()?, self.context.repository);
-        if !self.knows_snapshots && !repository.client().list("packs/")?.is_empty() {
+        if !self.knows_snapshots && !repository.client().list(ObjectKind::Pack.prefix())?.is_empty() {
             return Err(CollectError::NoSnapshot);
         }
         if self.options.spares_replaced && live.has_replaced(repository) {
@@ -263,7 +265,7 @@ impl<'a> Run<'a> {
             return Err(CollectError::Segment { name: damaged.name, what: damaged.error.to_string() });
         }
         let choice = Choice { condemned, doomed, revoked: live.revoked(), earlier };
-        let marked = mark(&survey, &live.snapshots, &choice, monitor, interrupt)?;
+        let marked = mark(&survey, &live.kept.shown, &choice, monitor, interrupt)?;
         self.vouched = survey.indexed.index().vouched();
         Ok((survey, marked))
     }
@@ -279,7 +281,7 @@ impl<'a> Run<'a> {
     /// Reports what a run would do, without the snapshots `forgotten`.
     fn foresee(&mut self, newest: &Newest, forgotten: &[SnapshotId]) -> Result<(), CollectError> {
         let (mut live, step) = (self.live_to_judge_packs()?, newest.epoch.next_step());
-        live.snapshots.retain(|snapshot| !forgotten.contains(&snapshot.id));
+        live.kept.after_forgetting(forgotten);
         let doomed = self.packs(newest.epoch.doomed)?;
         let (survey, marked) = self.mark(&live, &HashSet::new(), &doomed, None)?;
         self.report.foresee(&survey.stored, &marked, live.hidden())?;
@@ -332,7 +334,7 @@ impl<'a> Run<'a> {
         let indexed = survey.indexed.index().described();
         // Packs that too few replicas have are garbage as well.
         let listed = match self.context.repository.client().store().replicas() {
-            Some(_) => self.context.repository.client().list("packs/")?,
+            Some(_) => self.context.repository.client().list(ObjectKind::Pack.prefix())?,
             None => Vec::new(),
         };
         let thin = listed.iter().filter_map(|meta| pack_name(meta.key.as_str()));
@@ -340,7 +342,7 @@ impl<'a> Run<'a> {
         let unneeded: Vec<[u8; 16]> =
             all.filter(|name| !marked.needed.contains_key(name)).map(|name| name.0).collect();
         // Even without garbage, new snapshots have to enter the ledger, or their loss would go unnoticed.
-        let is_recorded = live.snapshots.iter().all(|one| live.census.visibility().ledger.contains(&one.id));
+        let is_recorded = live.kept.shown.iter().all(|one| live.census.visibility().ledger.contains(&one.id));
         let (hidden, ids) = (live.hidden(), live.ids());
         self.listed = live.census.into_listed();
         if unneeded.is_empty() && hidden == 0 && is_recorded {

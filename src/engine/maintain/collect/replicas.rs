@@ -7,6 +7,7 @@ use crate::repo::open::survey::Survey;
 use crate::repo::read::ReadError;
 use crate::repo::validity::epoch;
 use crate::store::client::Client;
+use crate::store::kind::ObjectKind;
 
 /// Makes every later listing wait for all required replicas, and fails if one is away: a quorum sees every
 /// snapshot only while no replica has been replaced.
@@ -38,6 +39,11 @@ fn thin(repository: &Repository, error: &CollectError) -> Option<CollectError> {
     let places = indexed.index().places(id).ok()?;
     let place = places.iter().find(|place| stored.get(&place.pack) == Some(&place.pack_len))?;
     let key = pack_key(&place.pack);
-    let is_back = repository.client().list_stored("packs/").ok()?.iter().any(|meta| meta.key.as_str() == key);
+    let is_back = repository
+        .client()
+        .list_stored(ObjectKind::Pack.prefix())
+        .ok()?
+        .iter()
+        .any(|meta| meta.key.as_str() == key);
     Some(if is_back { CollectError::Late } else { CollectError::Thin { key } })
 }

@@ -25,6 +25,7 @@ use crate::repo::keys::certificate::{Certificate, SignedCertificate};
 use crate::repo::keys::publisher::{Published, verify_segment};
 use crate::repo::open::Repository;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::refetch::{Unread, get_verified};
 use crate::sys::{parallel, process};
 
@@ -39,13 +40,13 @@ const SMALL_BYTES: u64 = 1 << 20;
 const PREFETCH_BYTES: u64 = 8 << 20;
 
 fn names(repository: &Repository) -> Result<Vec<SegmentName>, CollectError> {
-    let listed = repository.client().list("index/")?;
+    let listed = repository.client().list(ObjectKind::Segment.prefix())?;
     Ok(listed.iter().filter_map(|meta| segment_name(meta.key.as_str())).collect())
 }
 
 /// All segments, in groups whose members are read at the same time.
 fn in_groups(repository: &Repository) -> Result<Vec<Vec<SegmentName>>, CollectError> {
-    let listed = repository.client().list("index/")?;
+    let listed = repository.client().list(ObjectKind::Segment.prefix())?;
     let named = listed.iter().filter_map(|meta| Some((segment_name(meta.key.as_str())?, meta.size)));
     let (small, large): (Vec<_>, Vec<_>) = named.partition(|(_, size)| *size <= SMALL_BYTES);
     let groups = small.chunks(READERS).chain(large.chunks(1));
@@ -58,7 +59,7 @@ pub fn prefetch(repository: &Repository) {
     if !client.is_distant() || !repository.config().has_exclusive_create() {
         return;
     }
-    let mut listed = client.list("index/").unwrap_or_default();
+    let mut listed = client.list(ObjectKind::Segment.prefix()).unwrap_or_default();
     let mut room = PREFETCH_BYTES;
     listed.retain(|meta| room.checked_sub(meta.size).map(|left| room = left).is_some());
     // Leaves a few connections for the epoch records that are written meanwhile.
@@ -129,6 +130,8 @@ pub fn write(
     let keyring = repository.keyring();
     rows.sort();
     let header = SegmentHeader {
+        epoch: None,
+        is_last: false,
         session: SnapshotId(random_bytes()),
         host: keyring.host().to_owned(),
         number: 0,

@@ -19,16 +19,17 @@ use crate::repo::census::Census;
 use crate::repo::census::clearance::Clearance;
 use crate::repo::hosts::HostsError;
 use crate::repo::hosts::members::Notes;
-use crate::repo::objects::record;
-use crate::repo::objects::spare;
+use crate::repo::objects::{record, spare};
 use crate::repo::snapshot::session::{SESSION_CONTEXT, SESSIONS_PREFIX, SessionRecord, parse_session_key};
 use crate::repo::validity::epoch::{self, Epoch};
 use crate::repo::validity::epoch_store;
 use crate::repo::validity::forget::{self, Decision, DecisionKind};
 use crate::repo::{early, layout};
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::{DELETE_BATCH_MAX, ObjectMeta};
 use crate::sys::parallel;
+use crate::sys::process::ProcessMark;
 
 /// The session records among `listed`, each with the key that signed it.
 fn sessions(context: &Context<'_>, listed: Vec<ObjectMeta>) -> Vec<(Key, SessionRecord, PublicKey)> {
@@ -50,6 +51,8 @@ fn sessions(context: &Context<'_>, listed: Vec<ObjectMeta>) -> Vec<(Key, Session
 fn is_dead(record: &SessionRecord, now: Timestamp, patience: Duration) -> bool {
     let patience = i64::try_from(patience.as_secs()).unwrap_or(i64::MAX);
     now.seconds.saturating_sub(record.started.seconds) >= patience
+        || record.failed.is_some()
+        || record.process.as_ref().is_some_and(ProcessMark::has_ended)
 }
 
 /// The hosts of backups that began before `epoch` and may still be running.
@@ -98,7 +101,7 @@ pub fn would_leave_bare_data(
     if clearance.records().count() < census.stored().count() {
         return Ok(false);
     }
-    let packs = context.repository.client().list("packs/")?;
+    let packs = context.repository.client().list(ObjectKind::Pack.prefix())?;
     Ok(packs.iter().filter_map(|meta| pack_name(meta.key.as_str())).any(|name| !doomed.contains(&name)))
 }
 
@@ -174,7 +177,7 @@ pub fn packs(
     let stored = || -> Result<Vec<ObjectMeta>, CollectError> {
         let is_doomed =
             |meta: &ObjectMeta| pack_name(meta.key.as_str()).is_some_and(|name| doomed.contains(&name));
-        Ok(client.list("packs/")?.into_iter().filter(is_doomed).collect())
+        Ok(client.list(ObjectKind::Pack.prefix())?.into_iter().filter(is_doomed).collect())
     };
     let there = stored()?;
     let mut swept = Swept::default();

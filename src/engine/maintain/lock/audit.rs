@@ -14,9 +14,12 @@ use crate::maintain::lock::references::{References, SnapshotRoot};
 use crate::maintain::lock::versions::HiddenObjects;
 use crate::maintain::lock::{Context, LockError, Place, for_all, scope};
 use crate::pack::reader::pack_key;
+use crate::repo::census::kept::Kept;
+use crate::repo::keys::keyring::Keyring;
 use crate::repo::snapshot::object_key;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::Locking;
 use crate::store::vault::{Guard, LockPolicy, Retention};
 
 /// Maximum objects listed in a report; the rest are only counted.
@@ -74,7 +77,7 @@ pub struct PlaceAudit {
     /// True if the store keeps versions; `None` if that cannot be queried.
     pub versioning: Option<bool>,
     pub object_lock: Option<bool>,
-    /// Objects that protected snapshots need.
+    /// Objects that must be kept.
     pub objects: u64,
     /// Objects whose lock expires within the requested time.
     pub losing: u64,
@@ -90,11 +93,11 @@ pub struct PlaceAudit {
     pub renew_below_seconds: Option<u64>,
     /// The first `NAMED_MAX` objects counted in `losing` or `uncovered`.
     pub named: Vec<ObjectCover>,
-    /// The protected snapshots, oldest first.
+    /// The chosen snapshots, oldest first.
     pub snapshots: Vec<SnapshotCover>,
 }
 
-/// The locks of runbooks, and of evidence that must be kept.
+/// The locks of runbooks, of evidence that must be kept, and of the records of decisions, collections and hosts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct RecordCover {
     pub objects: u64,
@@ -105,7 +108,7 @@ pub struct RecordCover {
 }
 
 impl PlaceAudit {
-    /// True if every protected snapshot and record is locked for the requested time. If there are no
+    /// True if every chosen snapshot and record is locked for the requested time. If there are no
     /// snapshots, they may have been deleted, so the answer is false.
     pub fn is_met(&self) -> bool {
         let are_records = self.records.losing == 0 && self.records.uncovered == 0;
@@ -117,18 +120,20 @@ impl PlaceAudit {
 
 /// The parameters of an audit.
 #[derive(Clone, Copy, Debug)]
-pub struct Question {
+pub struct Question<'a> {
     /// Report locks that expire within this time.
     pub within: Duration,
     /// Evidence younger than this must be kept.
     pub keep_evidence: Duration,
+    /// What reads the records that were hidden or replaced.
+    pub judge: Option<(&'a Keyring, &'a Kept)>,
 }
 
 /// Audits one store and updates `ledger`, removing the entries of unlocked objects.
 pub fn audit(
     place: &Place,
     references: &References,
-    question: Question,
+    question: Question<'_>,
     ledger: &mut Ledger,
     now: Timestamp,
     context: &Context<'_>,
@@ -139,7 +144,7 @@ pub fn audit(
         None => Guard { versioning: Some(false), object_lock: Some(false), default_retention: None },
     };
     let records = scope::records(place, question.keep_evidence, now)?;
-    let struck = HiddenObjects::of(place, now.minus(question.keep_evidence))?;
+    let struck = HiddenObjects::of(place, now.minus(question.keep_evidence), question.judge)?;
     let asked = ask(place, references, (records, &struck), &guard, context)?;
     for (key, held) in &asked.held {
         ledger.note(key, held.retention());
@@ -295,7 +300,10 @@ fn ask(
     guard: &Guard,
     context: &Context<'_>,
 ) -> Result<Asked, LockError> {
-    let common = scope::common(place)?;
+    // Every snapshot can be restored without the records of decisions, collections and hosts.
+    let is_vital = |key: &Key| key.kind().traits().locking == Locking::Always;
+    let (common, others): (Vec<Key>, Vec<Key>) = scope::common(place)?.into_iter().partition(is_vital);
+    let records = [records, others].concat();
     let mut keys = common.clone();
     keys.extend(records.iter().cloned());
     keys.extend(scope::packs(references.packs().iter().copied())?);
@@ -316,6 +324,9 @@ fn ask(
             Ok(_) if struck.overwritten.contains(key.as_str()) => Held::Overwritten,
             Ok(Some(retention)) => Held::Locked(retention),
             Ok(None) => Held::Free,
+            // `prune` has replaced it since the listing.
+            Err(StoreError::NotFound { .. }) if !is_vital(key) => continue,
+            Err(StoreError::Denied { .. }) if !is_vital(key) => Held::Free,
             Err(StoreError::NotFound { .. }) => Held::Missing,
             Err(error) => return Err(LockError::Store(error)),
         };

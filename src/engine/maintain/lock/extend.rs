@@ -9,6 +9,7 @@ use crate::maintain::lock::ledger::Ledger;
 use crate::maintain::lock::{Context, LockError, Place, for_all};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::{Locking, ObjectKind};
 use crate::store::vault::{LockPolicy, Retention};
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -23,6 +24,18 @@ pub struct Renewal {
 pub struct ObjectFailure {
     pub key: String,
     pub why: String,
+    /// True if the object is not there.
+    #[serde(skip)]
+    pub is_gone: bool,
+    /// True if the bucket's policy, as that of an earlier release, may not allow locks on its kind.
+    #[serde(skip)]
+    pub is_forbidden: bool,
+}
+
+impl ObjectFailure {
+    pub fn new(key: impl Into<String>, why: impl Into<String>) -> Self {
+        Self { key: key.into(), why: why.into(), is_gone: false, is_forbidden: false }
+    }
 }
 
 /// The renewals that a store needs.
@@ -118,10 +131,18 @@ pub fn execute(
             Err(error) => done.troubles.push(failure(&renewal.key, &error)),
         }
     }
+    // `prune` replaces such records all the time. `versions` finds those that should not have gone.
+    done.troubles
+        .retain(|one| !one.is_gone || ObjectKind::of(&one.key).traits().locking != Locking::IfAllowed);
     Ok(done)
 }
 
 /// An error about an object, with all its causes.
 pub fn failure(key: &Key, error: &StoreError) -> ObjectFailure {
-    ObjectFailure { key: key.to_string(), why: chain(error) }
+    let is_denied = matches!(error, StoreError::Denied { .. });
+    ObjectFailure {
+        is_gone: error.is_not_found(),
+        is_forbidden: is_denied && key.kind().traits().locking == Locking::IfAllowed,
+        ..ObjectFailure::new(key.as_str(), chain(error))
+    }
 }

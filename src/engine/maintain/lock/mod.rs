@@ -2,19 +2,18 @@
 //! versions once their locks have expired.
 //!
 //! A lock is a lease: each object gets one when it is written, and a backup or `lock extend` renews it when
-//! less than half of the time is left, not every night. Only objects that *protected* snapshots need are
-//! renewed. A snapshot is protected if it falls within a recent time window or is its host's newest, so the
-//! last good snapshot stays locked even if nobody notices that backups have stopped.
+//! less than half of the time is left, not every night. Only what the `chosen` snapshots need is renewed,
+//! with the records that say which snapshots count.
 //!
 //! Retentions can only be queried one object at a time. Results are therefore cached on this machine
 //! ([`ledger`]) and queried again when little time is left. `lock audit` ignores that cache and queries every
 //! object.
 
 pub mod audit;
+pub mod chosen;
 pub mod contents;
 pub mod extend;
 pub mod ledger;
-pub mod protect;
 pub mod references;
 pub mod renew;
 pub mod scope;

@@ -10,11 +10,12 @@ use crate::base::ids::{ChunkId, ChunkKind, PackName, SnapshotId};
 use crate::base::limits;
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
+use crate::maintain::lock::chosen::{ChosenSnapshots, Damaged};
 use crate::maintain::lock::extend::ObjectFailure;
-use crate::maintain::lock::protect::{Damaged, Protected};
 use crate::maintain::lock::{Context, LockError};
+use crate::repo::layout::host_for_key;
 use crate::repo::read::{IndexedRepository, ReadError};
-use crate::repo::snapshot::object_key;
+use crate::repo::snapshot::snapshot_key;
 use crate::repo::tree::{ChunkList, Entry, EntryKind};
 
 /// A distinct tree.
@@ -67,14 +68,14 @@ struct Walk<'a> {
 }
 
 impl References {
-    /// Determines the packs that the `protected` snapshots need. Damage is recorded for each snapshot; an
+    /// Determines the packs that the `chosen` snapshots need. Damage is recorded for each snapshot; an
     /// error means that the repository cannot be read.
     pub fn of(
         repository: &IndexedRepository,
-        protected: Protected,
+        chosen: ChosenSnapshots,
         context: &Context<'_>,
     ) -> Result<Self, LockError> {
-        let Protected { snapshots, damaged } = protected;
+        let ChosenSnapshots { snapshots, damaged } = chosen;
         let (numbers, seen) = (HashMap::new(), HashMap::new());
         let found = References { damaged, ..References::default() };
         let mut walk = Walk { repository, context, numbers, seen, found };
@@ -115,8 +116,12 @@ impl References {
         let faulty = least.iter().filter_map(|(one, _, fault)| Some((&one.host, &one.id, (*fault)?)));
         let mut troubles = Vec::new();
         for (host, id, why) in damaged.chain(faulty) {
-            let key = object_key(host, id).map_err(LockError::Store)?.to_string();
-            troubles.push(ObjectFailure { key, why: why.to_owned() });
+            let key = if host.is_empty() {
+                format!("snapshot {id}")
+            } else {
+                snapshot_key(&host_for_key(host), id)
+            };
+            troubles.push(ObjectFailure::new(key, why));
         }
         let mut packs = self.packs.clone();
         if !troubles.is_empty() {

@@ -8,6 +8,7 @@ use crate::maintain::lock::extend::{self, ObjectFailure};
 use crate::maintain::lock::ledger::Ledger;
 use crate::maintain::lock::windows::{Ages, Windows};
 use crate::maintain::lock::{Context, LockError, Place, scope};
+use crate::pack::reader::pack_name;
 use crate::repo::open::LocalPaths;
 use crate::repo::snapshot::object_key;
 use crate::store::client::Client;
@@ -21,6 +22,13 @@ pub struct Unlocked {
     pub objects: Vec<ObjectFailure>,
 }
 
+impl Unlocked {
+    /// True if only the bucket's policy is older than this release. Every snapshot is locked then.
+    pub fn is_for_old_policy(&self) -> bool {
+        self.objects.iter().all(|one| one.is_forbidden)
+    }
+}
+
 /// Renews the locks of everything that the snapshot `own` may rely on, in each store that locks objects.
 pub fn after_backup(
     client: &Client,
@@ -31,7 +39,7 @@ pub fn after_backup(
     interrupt: &Interrupt,
 ) -> Vec<Unlocked> {
     let whole = |store: String, error: &LockError| {
-        let objects = vec![ObjectFailure { key: store.clone(), why: chain(error) }];
+        let objects = vec![ObjectFailure::new(&store, chain(error))];
         Unlocked { store, objects }
     };
     let places = match Place::all(client, interrupt) {
@@ -60,15 +68,17 @@ fn renew(
     let now = SystemClock.now();
     let own = object_key(host, &id).map_err(LockError::Store)?;
     let mut keys = scope::common(place)?;
-    keys.extend(scope::snapshots_by_listing(place, ages.snapshots, now)?);
+    keys.extend(scope::all_snapshots(place)?);
     keys.extend(scope::records(place, ages.evidence, now)?);
     keys.extend(scope::packs(packs.iter().copied())?);
     let plan = extend::plan(place, policy, &keys, ledger, now, context)?;
     let mut troubles = extend::execute(place, &plan, ledger, context)?.troubles;
+    // A collection may have deleted what was listed.
+    troubles.retain(|one| !one.is_gone || one.key == own.as_str() || pack_name(&one.key).is_some());
     // Always read one lock back, because a server may accept retention settings and then drop them.
     if matches!(place.client.finish(place.vault()?.retention(&own, None)), Ok(None)) {
-        let why = "the server accepted its lock but did not keep it; see `lifeboat store probe`".into();
-        troubles.push(ObjectFailure { key: own.to_string(), why });
+        let why = "the server accepted its lock but did not keep it; see `lifeboat store probe`";
+        troubles.push(ObjectFailure::new(own.as_str(), why));
     }
     let _ = ledger.save(now);
     Ok(troubles)

@@ -1,4 +1,4 @@
-//! Determines the objects that protected snapshots need in each store.
+//! Determines the objects that the chosen snapshots need in each store.
 //!
 //! Besides its packs, a snapshot needs the config, the key slots, the segments that locate its chunks, and
 //! its own record. A role that can read trees knows the exact packs of each snapshot. A writer cannot read
@@ -10,47 +10,59 @@ use std::time::Duration;
 
 use crate::base::ids::PackName;
 use crate::base::time::Timestamp;
-use crate::maintain::lock::protect::{Candidate, protected};
 use crate::maintain::lock::{LockError, Place};
 use crate::pack::reader::pack_key;
-use crate::repo::objects::evidence::{EVIDENCE_PREFIX, RUNBOOKS_PREFIX};
+use crate::repo::config::config_key;
 use crate::repo::snapshot::parse_key;
-use crate::repo::wal;
+use crate::store::ObjectMeta;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 
-/// Objects that all snapshots need, and the log of databases, which `prune` keeps to its window.
+/// The objects that are locked whichever snapshots are chosen. `prune` keeps the log to its windows.
 pub fn common(place: &Place) -> Result<Vec<Key>, LockError> {
-    let mut keys = vec![Key::new("config").map_err(LockError::Store)?];
-    for folder in ["keys/", "index/", wal::PREFIX] {
-        let listed = place.client.list(folder).map_err(LockError::Store)?;
-        keys.extend(listed.into_iter().map(|meta| meta.key));
+    let mut keys = Vec::new();
+    for kind in ObjectKind::locked() {
+        match kind {
+            ObjectKind::Config => keys.push(config_key()),
+            ObjectKind::Slot
+            | ObjectKind::Generation
+            | ObjectKind::Segment
+            | ObjectKind::Epoch
+            | ObjectKind::Decision
+            | ObjectKind::HostNote
+            | ObjectKind::Log => keys.extend(listed(place, kind)?.map(|meta| meta.key)),
+            // These are chosen one by one.
+            ObjectKind::Pack | ObjectKind::Snapshot | ObjectKind::Evidence | ObjectKind::Runbook => {}
+            ObjectKind::Session
+            | ObjectKind::Probe
+            | ObjectKind::Aside
+            | ObjectKind::Parity
+            | ObjectKind::Barrier
+            | ObjectKind::EarlyClaim
+            | ObjectKind::Foreign => {}
+        }
     }
     Ok(keys)
 }
 
-/// The keys of protected snapshots, selected by upload time, which even a writer can see.
-pub fn snapshots_by_listing(place: &Place, window: Duration, now: Timestamp) -> Result<Vec<Key>, LockError> {
-    let listed = place.client.list("snapshots/").map_err(LockError::Store)?;
-    let ours: Vec<_> = listed
-        .iter()
-        .filter_map(|meta| {
-            Some((meta, Candidate { host: parse_key(meta.key.as_str())?.0, time: meta.modified }))
-        })
-        .collect();
-    let candidates: Vec<Candidate<'_>> = ours.iter().map(|(_, candidate)| *candidate).collect();
-    let chosen = protected(&candidates, window, now);
-    Ok(ours.iter().zip(chosen).filter(|(_, chosen)| *chosen).map(|((meta, _), _)| meta.key.clone()).collect())
+fn listed(place: &Place, kind: ObjectKind) -> Result<impl Iterator<Item = ObjectMeta> + use<>, LockError> {
+    Ok(place.client.list(kind.prefix()).map_err(LockError::Store)?.into_iter())
+}
+
+/// The records of all snapshots. They are small, and a writer cannot tell which of them matter.
+pub fn all_snapshots(place: &Place) -> Result<Vec<Key>, LockError> {
+    let keys = listed(place, ObjectKind::Snapshot)?.map(|meta| meta.key);
+    Ok(keys.filter(|key| parse_key(key.as_str()).is_some()).collect())
 }
 
 /// Records that are kept for their own sake: evidence younger than `keep`, by the store's clock, and all
-/// runbooks, which a recovery needs. Deleted ones are not included: see `versions::Struck`.
+/// runbooks, which a recovery needs. Deleted ones are not included: see `versions::HiddenObjects`.
 pub fn records(place: &Place, keep: Duration, now: Timestamp) -> Result<Vec<Key>, LockError> {
     let begin = now.minus(keep);
-    let evidence = place.client.list(EVIDENCE_PREFIX).map_err(LockError::Store)?;
-    let runbooks = place.client.list(RUNBOOKS_PREFIX).map_err(LockError::Store)?;
     // Evidence without a timestamp is treated as recent.
-    let young = evidence.into_iter().filter(|meta| meta.modified.is_none_or(|time| time >= begin));
-    Ok(young.chain(runbooks).map(|meta| meta.key).collect())
+    let young =
+        listed(place, ObjectKind::Evidence)?.filter(|meta| meta.modified.is_none_or(|time| time >= begin));
+    Ok(young.chain(listed(place, ObjectKind::Runbook)?).map(|meta| meta.key).collect())
 }
 
 pub fn packs(names: impl IntoIterator<Item = PackName>) -> Result<Vec<Key>, LockError> {

@@ -10,13 +10,15 @@ use crate::base::monitor::{Interrupt, Silent};
 use crate::base::time::Timestamp;
 use crate::maintain::check::fixture::{Fixture, Spec, noise};
 use crate::maintain::lock::audit::{self, Cover, PlaceAudit, Question, RecordCover};
+use crate::maintain::lock::chosen::ChosenSnapshots;
 use crate::maintain::lock::extend::{self, ExtendPlan};
 use crate::maintain::lock::ledger::Ledger;
-use crate::maintain::lock::protect::{self, Protected};
 use crate::maintain::lock::references::References;
 use crate::maintain::lock::versions::{self, HiddenObjects};
 use crate::maintain::lock::{Context, Place, load_index, scope, sweep};
 use crate::pack::reader::pack_name;
+use crate::repo::census::kept::Kept;
+use crate::repo::census::take;
 use crate::repo::snapshot;
 use crate::repo::validity::epoch_store;
 use crate::store::client::Client;
@@ -26,8 +28,11 @@ use crate::store::s3::tests::fake::Fake;
 use crate::store::vault::{LockMode, LockPolicy, Retention};
 
 const DAY: i64 = 86_400;
-const QUESTION: Question =
-    Question { within: Duration::from_secs(86_400), keep_evidence: Duration::from_secs(100 * 86_400) };
+const QUESTION: Question = Question {
+    within: Duration::from_secs(86_400),
+    keep_evidence: Duration::from_secs(100 * 86_400),
+    judge: None,
+};
 /// Ten days, renewed when four are left.
 const LOCK: &str = "&lock=governance&lock-for=10d";
 
@@ -154,13 +159,9 @@ fn what_every_snapshot_needs_is_found_by_listings() {
     put(&place, &snapshot_name("h", 4));
     let names = |keys: Vec<Key>| keys.iter().map(Key::to_string).collect::<Vec<_>>();
     assert_eq!(names(scope::common(&place).unwrap()), ["config", "keys/a.age", "index/1"]);
-    let month = Duration::from_secs(30 * 86_400);
-    let protected = names(scope::snapshots_by_listing(&place, month, fake.time()).unwrap());
-    assert_eq!(
-        protected,
-        [snapshot_name("h", 4), snapshot_name("other", 3)],
-        "the young ones, and the newest of each host"
-    );
+    let records =
+        [("h", 1), ("h", 2), ("h", 4), ("other", 3)].map(|(host, number)| snapshot_name(host, number));
+    assert_eq!(names(scope::all_snapshots(&place).unwrap()), records);
 }
 
 #[test]
@@ -215,9 +216,10 @@ fn overwrite(place: &Place, key: &Key, body: &'static str) {
     place.client.put(key, Bytes::from_static(body.as_bytes())).unwrap();
 }
 
-fn protected(fixture: &Fixture) -> Protected {
-    let month = Duration::from_secs(30 * 86_400);
-    protect::read(&fixture.open(), month, Timestamp { seconds: 1_700_000_100, nanos: 0 }).unwrap()
+fn protected(fixture: &Fixture) -> ChosenSnapshots {
+    let census = take::now(fixture.open().repository()).unwrap();
+    let kept = Kept::of(&census, Timestamp { seconds: 1_700_000_100, nanos: 0 });
+    ChosenSnapshots::of(&census, &kept, Duration::from_secs(30 * 86_400))
 }
 
 #[test]
@@ -255,7 +257,7 @@ fn what_is_whole_has_no_more_locked_than_it_needs() {
     let interrupt = Interrupt::default();
     let context = Context { monitor: &Silent, interrupt: &interrupt };
     let repository = fixture.open();
-    let none = References::of(&repository, Protected::default(), &context).unwrap();
+    let none = References::of(&repository, ChosenSnapshots::default(), &context).unwrap();
     let (packs, troubles) = none.to_lock(&repository).unwrap();
     assert!(packs.is_empty() && troubles.is_empty(), "{packs:?} {troubles:?}");
 }
@@ -282,7 +284,8 @@ fn an_audit_is_not_content_with_what_was_overwritten_nor_with_no_snapshot_at_all
     let after = audited(&references);
     assert!(!after.is_met() && after.snapshots[0].cover == Cover::Unreadable, "{after:?}");
     assert!(after.named.len() == 1 && after.named[0].is_overwritten, "{after:?}");
-    let troubles = HiddenObjects::of(&place, fake.time()).unwrap().troubles(std::slice::from_ref(&pack));
+    let troubles =
+        HiddenObjects::of(&place, fake.time(), None).unwrap().troubles(std::slice::from_ref(&pack));
     assert_eq!(troubles[0].key, pack.to_string());
     // Overwritten with the original contents, it is as good as before.
     fake.pass(10);
@@ -399,7 +402,7 @@ fn evidence_and_runbooks_that_somebody_deleted_are_told_and_outlive_a_sweep_unti
         audit.named.iter().filter(|one| one.is_missing).map(|one| one.key.as_str()).collect();
     assert_eq!(missing, records);
     let since = fake.time().minus(QUESTION.keep_evidence);
-    let troubles = HiddenObjects::of(&place, since).unwrap().troubles(&fixture.keys(""));
+    let troubles = HiddenObjects::of(&place, since, None).unwrap().troubles(&fixture.keys(""));
     assert_eq!(troubles.iter().map(|one| one.key.as_str()).collect::<Vec<_>>(), records);
     assert!(troubles[0].why.contains("was deleted"), "{troubles:?}");
     // Long after their locks have ended, they still exist.

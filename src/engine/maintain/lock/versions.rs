@@ -4,43 +4,30 @@
 //! Lifeboat itself never deletes runbooks or evidence, so if one is hidden, somebody else did it. The plain
 //! listing no longer shows it: its lock would not be renewed, and a later sweep would delete it permanently.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
+use crate::base::ids::SnapshotId;
+use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::maintain::lock::extend::ObjectFailure;
 use crate::maintain::lock::{LockError, Place, contents};
-use crate::repo::objects::evidence::{EVIDENCE_PREFIX, RUNBOOKS_PREFIX};
+use crate::repo::census::kept::Kept;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::objects::copies::{Verdict, verdict};
+use crate::repo::objects::spare;
+use crate::repo::read::verified;
 use crate::repo::snapshot::parse_key;
+use crate::repo::validity::forget::{self, Decision, DecisionKind, Decisions};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::past::by_key;
 use crate::store::vault::{ObjectVersion, is_locked_kind};
+use crate::sys::parallel;
 
-/// The top-level folders that belong to a repository.
-const FOLDERS: &[&str] = &[
-    "packs",
-    "index",
-    "snapshots",
-    "keys",
-    "sessions",
-    "epochs",
-    "decisions",
-    "hosts",
-    "evidence",
-    "runbooks",
-    "wal",
-    "probe",
-    "aside",
-    "gc",
-    "claims",
-];
-
-/// True if an object of this name belongs to a repository.
+/// True if an object of this name belongs to a repository, as far as this release knows.
 pub fn is_ours(key: &Key) -> bool {
-    match key.as_str().split_once('/') {
-        Some((folder, _)) => FOLDERS.contains(&folder),
-        None => key.as_str() == "config",
-    }
+    key.kind() != ObjectKind::Foreign && key.kind() != ObjectKind::Parity
 }
 
 /// True if a write-once object no longer has its original contents. `versions` comes from `contents`. The
@@ -50,7 +37,7 @@ pub fn is_overwritten(versions: &[ObjectVersion]) -> bool {
         return false;
     };
     let is_same = newest.size == oldest.size && newest.etag.is_some() && newest.etag == oldest.etag;
-    let is_created_once = is_locked_kind(&newest.key) && newest.key.as_str() != "config";
+    let is_created_once = is_locked_kind(&newest.key) && newest.key.kind() != ObjectKind::Config;
     is_created_once && !newest.is_marker && newest.id != oldest.id && !is_same
 }
 
@@ -59,10 +46,11 @@ pub fn is_overwritten(versions: &[ObjectVersion]) -> bool {
 pub fn is_deleted_record(versions: &[ObjectVersion], since: Timestamp) -> bool {
     let Some(newest) = versions.first().filter(|newest| newest.is_marker) else { return false };
     let is_young = |one: &ObjectVersion| !one.is_marker && one.modified >= since;
-    match newest.key.as_str() {
-        key if key.starts_with(RUNBOOKS_PREFIX) => versions.iter().any(|one| !one.is_marker),
-        key => key.starts_with(EVIDENCE_PREFIX) && versions.iter().any(is_young),
-    }
+    let kind = newest.key.kind();
+    kind == ObjectKind::Runbook && versions.iter().any(|one| !one.is_marker)
+        || kind == ObjectKind::Evidence
+            && !verified::is_list(newest.key.as_str())
+            && versions.iter().any(is_young)
 }
 
 /// Objects whose originals were hidden, so that renewing locks cannot protect them.
@@ -70,21 +58,33 @@ pub fn is_deleted_record(versions: &[ObjectVersion], since: Timestamp) -> bool {
 pub struct HiddenObjects {
     /// Write-once objects that were overwritten.
     pub overwritten: BTreeSet<String>,
-    /// Deleted runbooks and evidence.
+    /// Deleted runbooks and evidence, and protections that nobody has ended.
     pub deleted: BTreeSet<String>,
 }
 
 impl HiddenObjects {
     /// Examines `place`, ignoring evidence older than `since`. Finds nothing if versions cannot be listed.
-    pub fn of(place: &Place, since: Timestamp) -> Result<Self, LockError> {
+    /// Without a maintainer's `judge`, it cannot read decisions.
+    pub fn of(place: &Place, since: Timestamp, judge: Option<(&Keyring, &Kept)>) -> Result<Self, LockError> {
         let all = listed(place, "")?.unwrap_or_default();
         let mut struck = Self::default();
+        // A name that several hosts may want can have been taken by junk at first, which `recover` has removed.
+        let is_valid = |key: &Key| {
+            let body =
+                key.is_contested().then(|| place.client.get_bounded(key, limits::SEGMENT_MAX_BYTES).ok());
+            let judged = judge.zip(body.flatten());
+            judged
+                .is_some_and(|((keyring, _), body)| verdict(keyring, &|_| None, key, &body) == Verdict::Good)
+        };
         for versions in by_key(&all) {
-            if is_overwritten(versions) {
+            if is_overwritten(versions) && !is_valid(&versions[0].key) {
                 struck.overwritten.insert(versions[0].key.to_string());
             } else if is_deleted_record(versions, since) {
                 struck.deleted.insert(versions[0].key.to_string());
             }
+        }
+        if let Some(judge) = judge.filter(|_| !all.is_empty()) {
+            struck.deleted.extend(deleted_protections(place, &all, judge)?);
         }
         Ok(struck)
     }
@@ -97,7 +97,7 @@ impl HiddenObjects {
                 "it was {what}, and the original version's lock is not renewed: bring it back with \
                  `lifeboat recover`"
             );
-            ObjectFailure { key: key.to_owned(), why }
+            ObjectFailure::new(key, why)
         };
         let is_overwritten = |key: &&Key| self.overwritten.contains(key.as_str());
         let overwritten = keys.iter().filter(is_overwritten).map(|key| failure(key.as_str(), "overwritten"));
@@ -105,9 +105,40 @@ impl HiddenObjects {
     }
 }
 
+/// The keys of the hidden decisions that would protect a snapshot which is shown.
+fn deleted_protections(
+    place: &Place,
+    all: &[ObjectVersion],
+    (keyring, kept): (&Keyring, &Kept),
+) -> Result<Vec<String>, LockError> {
+    let vault = place.vault()?;
+    let hidden = by_key(all)
+        .filter(|versions| versions[0].is_marker && versions[0].key.kind() == ObjectKind::Decision);
+    let originals = hidden.filter_map(|versions| versions.iter().rfind(|one| !one.is_marker));
+    let originals: Vec<_> = originals.filter(|one| spare::original_of(one.key.as_str()).is_none()).collect();
+    let hidden = parallel::map(place.client.at_once(originals.len()), &originals, |one| {
+        let body =
+            place.client.finish(vault.get_version(&one.key, &one.id, limits::RECORD_MAX_BYTES)).ok()?;
+        forget::decode(keyring, &one.key, &body).ok().flatten()
+    });
+    let hidden: Vec<Decision> = hidden.into_iter().flatten().collect();
+    let shown = &kept.visibility.decisions;
+    let (now, would) = (shown.protected(kept.now), Decisions::of([&shown.all[..], &hidden].concat()));
+    let would = would.protected(kept.now);
+    let ended: HashSet<SnapshotId> = kept
+        .shown
+        .iter()
+        .map(|one| one.id)
+        .filter(|id| would.contains_key(id) && !now.contains_key(id))
+        .collect();
+    let protections = hidden.iter().filter(|one| one.kind == DecisionKind::Protect);
+    let lost = protections.filter(|one| one.snapshots.iter().any(|id| ended.contains(id)));
+    Ok(lost.map(|one| forget::name_of(&one.name)).collect())
+}
+
 /// Reports a problem if the store once had snapshots. Call only when none is left.
 pub fn vanished(place: &Place) -> Result<Option<ObjectFailure>, LockError> {
-    let all = listed(place, "snapshots/")?.unwrap_or_default();
+    let all = listed(place, ObjectKind::Snapshot.prefix())?.unwrap_or_default();
     let is_one = |versions: &&[ObjectVersion]| {
         parse_key(versions[0].key.as_str()).is_some() && versions.iter().any(|version| !version.is_marker)
     };
@@ -116,7 +147,7 @@ pub fn vanished(place: &Place) -> Result<Option<ObjectFailure>, LockError> {
         "no snapshot is left to keep locked, and {count} were deleted; if that was not intended, bring \
          them back with `lifeboat recover`"
     );
-    Ok((count > 0).then(|| ObjectFailure { key: "snapshots/".into(), why }))
+    Ok((count > 0).then(|| ObjectFailure::new(ObjectKind::Snapshot.prefix(), why)))
 }
 
 /// The versions below `prefix`; `None` if they cannot be listed.

@@ -8,6 +8,7 @@ use crate::maintain::recover::{BUDGET_BYTES, check_size, is_wanted};
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
+use crate::store::kind::ObjectKind;
 
 /// Objects that are changed by compare-and-swap may have different lengths in the replicas, so bodies up to
 /// this size are always accepted.
@@ -28,7 +29,7 @@ pub struct Copied {
 pub fn copy(past: &Client, target: &Client, context: &Context<'_>) -> Result<Copied, LockError> {
     let all = past.list("").map_err(LockError::Store)?;
     let wanted: Vec<ObjectMeta> = all.into_iter().filter(|meta| is_wanted(&meta.key)).collect();
-    let is_snapshot = |meta: &ObjectMeta| meta.key.as_str().starts_with("snapshots/");
+    let is_snapshot = |meta: &ObjectMeta| meta.key.kind() == ObjectKind::Snapshot;
     let (last, first): (Vec<ObjectMeta>, Vec<ObjectMeta>) = wanted.into_iter().partition(is_snapshot);
     context.monitor.event(Event::Stage("copying"));
     let budget = Budget::new(BUDGET_BYTES);

@@ -12,24 +12,24 @@
 
 pub mod copy;
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use serde::Serialize;
-
-use std::time::Duration;
 
 use crate::base::limits;
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
 use crate::maintain::budget::Budget;
-use crate::maintain::lock::contents;
 use crate::maintain::lock::extend::{ObjectFailure, failure};
 use crate::maintain::lock::versions::is_ours;
-use crate::maintain::lock::{Context, LockError, Place, for_all};
+use crate::maintain::lock::{Context, LockError, Place, contents, for_all};
 use crate::repo::keys::slots;
 use crate::repo::layout::CONFIG_KEY;
 use crate::repo::objects::spare;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::past::{at, by_key};
 use crate::store::vault::{ObjectVersion, Vault, VersionId};
 
@@ -129,7 +129,7 @@ fn is_wanted(key: &Key) -> bool {
 /// The name of the slot whose removal would delete the object `key`.
 fn slot_of(key: &Key) -> Option<&str> {
     let original = spare::original_of(key.as_str()).unwrap_or(key.as_str());
-    let (slot, extension) = original.strip_prefix("keys/")?.rsplit_once('.')?;
+    let (slot, extension) = original.strip_prefix(ObjectKind::Slot.prefix())?.rsplit_once('.')?;
     (extension != "removed").then_some(slot)
 }
 
@@ -143,7 +143,7 @@ pub fn compare(place: &Place, time: Timestamp) -> Result<Comparison, LockError> 
             found.objects_then += 1;
             // Saturate, because a server may report any size.
             found.bytes_then = found.bytes_then.saturating_add(then.size);
-            found.snapshots_then += u64::from(then.key.as_str().starts_with("snapshots/"));
+            found.snapshots_then += u64::from(then.key.kind() == ObjectKind::Snapshot);
         }
         let changed = changed(versions, then);
         let is_good = changed.as_ref().is_none_or(|changed| changed.change == Change::Added);
@@ -166,8 +166,8 @@ pub fn before_losses(place: &Place) -> Result<Option<Timestamp>, LockError> {
     let all = place.client.finish(place.vault()?.versions("")).map_err(LockError::Store)?;
     let is_vital = |key: &Key| {
         key.as_str() == CONFIG_KEY
-            || key.as_str().starts_with("keys/")
-            || key.as_str().starts_with("snapshots/")
+            || key.as_str().starts_with(ObjectKind::Slot.prefix())
+            || key.kind() == ObjectKind::Snapshot
     };
     let lost = |versions: &[ObjectVersion]| {
         let (newest, older) = versions.split_first()?;
@@ -229,7 +229,7 @@ pub fn execute(
     let removed = comparison.removed_slots().filter(|_| !with_slots);
     let left_out: Vec<Key> = removed.map(|one| one.key.clone()).collect();
     let lost = |one: &&Changed| one.change != Change::Added && !left_out.contains(&one.key);
-    let is_snapshot = |one: &Changed| one.key.as_str().starts_with("snapshots/");
+    let is_snapshot = |one: &Changed| one.key.kind() == ObjectKind::Snapshot;
     let (last, first): (Vec<Changed>, Vec<Changed>) =
         comparison.changed.iter().filter(lost).cloned().partition(is_snapshot);
     context.monitor.event(Event::Stage("bringing back"));

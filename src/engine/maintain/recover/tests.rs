@@ -115,7 +115,7 @@ fn contents_are_told_apart_where_every_upload_gets_another_etag() {
     let owner = filled(&fake);
     let then = fake.time();
     fake.pass(10);
-    let overwritten = || HiddenObjects::of(&owner, then).unwrap().overwritten.len();
+    let overwritten = || HiddenObjects::of(&owner, then, None).unwrap().overwritten.len();
     owner.client.put(&key("packs/00/a"), Bytes::from_static(b"a PACK")).unwrap();
     assert_eq!(overwritten(), 1);
     assert_eq!(bring_back(&owner, &compare(&owner, then).unwrap()).rewritten, 1);

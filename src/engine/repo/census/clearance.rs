@@ -6,16 +6,16 @@
 use std::collections::{BTreeSet, HashSet};
 
 use crate::base::ids::{ObjectHash, SnapshotId};
-use crate::repo::census::{Census, Standing};
-use crate::repo::layout::CONFIG_KEY;
+use crate::repo::census::{Census, Evidence, Standing};
+use crate::repo::layout::{CONFIG_KEY, host_for_key};
 use crate::repo::objects::{aside, delete, spare};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{Listed, parse_key, snapshot_key};
 use crate::repo::validity::heads::Heads;
-use crate::repo::wal;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 
 /// Why nothing may be deleted.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -46,6 +46,8 @@ pub enum Revoked {
 pub struct Clearance {
     /// The keys of the snapshots that may be deleted.
     records: BTreeSet<String>,
+    /// The records of sessions that explain why an announced snapshot is missing.
+    excuses: HashSet<String>,
 }
 
 impl Census {
@@ -86,7 +88,12 @@ impl Census {
             _ => false,
         };
         let records = self.stored().filter(may_go).map(|(entry, _)| snapshot_key(&entry.host, &entry.id));
-        Ok(Clearance { records: records.collect() })
+        let Evidence { witnesses, listed, .. } = &self.evidence;
+        let unlisted = witnesses.open(&self.evidence.records, listed).into_iter().map(|sign| sign.session);
+        let unseen =
+            listed.iter().filter(|entry| self.evidence.records.is_unseen_void(entry)).map(|entry| entry.id);
+        let excuses = unlisted.chain(unseen).filter_map(|id| witnesses.explained.get(&id).cloned());
+        Ok(Clearance { records: records.collect(), excuses: excuses.collect() })
     }
 
     /// The ledger and the heads for the record that dooms packs. Every snapshot from before the floor that is
@@ -99,7 +106,11 @@ impl Census {
         for (entry, standing) in self.stored() {
             let counts = matches!(standing, Standing::There | Standing::Forgotten);
             match &entry.snapshot {
-                Ok(snapshot) if counts => heads.see(&entry.host, snapshot.sequence),
+                Ok(snapshot) if counts => {
+                    // The two differ on a share that ignores case.
+                    heads.see(&entry.host, snapshot.sequence);
+                    heads.see(&host_for_key(&snapshot.host), snapshot.sequence);
+                }
                 Ok(_) => {}
                 Err(_) => heads.see_unreadable(&entry.id),
             }
@@ -121,9 +132,9 @@ impl Clearance {
         self.records.iter().map(String::as_str)
     }
 
-    /// False for the record of a snapshot that has to stay.
+    /// False for the record of a snapshot or a session that has to stay.
     pub fn allows(&self, key: &str) -> bool {
-        parse_key(key).is_none() || self.records.contains(key)
+        (parse_key(key).is_none() || self.records.contains(key)) && !self.excuses.contains(key)
     }
 
     /// Deletes those of `keys` that it [allows](Self::allows), in any order.
@@ -140,7 +151,7 @@ impl Clearance {
 
 /// True if `key` is a snapshot, a pack or a database's log, which nothing else can stand in for.
 fn is_data(key: &str) -> bool {
-    parse_key(key).is_some() || key.starts_with("packs/") || key.starts_with(wal::PREFIX)
+    ObjectKind::of(key).traits().is_data
 }
 
 /// The permission to remove one damaged or needless object, even while a snapshot is lost: what can be read

@@ -4,11 +4,13 @@ use std::collections::BTreeSet;
 
 use crate::base::ids::SnapshotId;
 use crate::repo::read::damage::KnownDamage;
+use crate::repo::snapshot::Listed;
 use crate::repo::snapshot::snapshot_key;
 
 /// Begins the note of an accepted gap that a snapshot was there: then come its epoch and its id.
 const WITNESS: &str = "there ";
 const GAP: &str = "chain-gap";
+const HEAD: &str = "chain-head";
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loss {
@@ -33,6 +35,10 @@ pub enum Trace {
     },
     /// This machine made it. The gaps before `followers` are the same loss.
     Head { host: String, id: SnapshotId, followers: Vec<SnapshotId> },
+    /// Its segments say that it was about to be committed, and nothing says that this failed.
+    Finished { host: String, id: SnapshotId },
+    /// Its record is back, but was missing during a collection, which has not kept its data.
+    Returned { host: String, id: SnapshotId },
 }
 
 impl Loss {
@@ -50,7 +56,9 @@ impl Trace {
         match self {
             Trace::Expected { .. } => "snapshot-missing",
             Trace::Gap { .. } => GAP,
-            Trace::Head { .. } => "chain-head",
+            Trace::Head { .. } => HEAD,
+            Trace::Finished { .. } => "snapshot-unlisted",
+            Trace::Returned { .. } => "snapshot-returned",
         }
     }
 
@@ -58,7 +66,10 @@ impl Trace {
     pub fn object(&self) -> String {
         match self {
             Trace::Expected { id } => format!("snapshot {id}"),
-            Trace::Gap { host, next: id, .. } | Trace::Head { host, id, .. } => snapshot_key(host, id),
+            Trace::Gap { host, next: id, .. }
+            | Trace::Head { host, id, .. }
+            | Trace::Finished { host, id }
+            | Trace::Returned { host, id } => snapshot_key(host, id),
         }
     }
 
@@ -75,7 +86,24 @@ impl Trace {
             Trace::Head { .. } => {
                 "this machine's latest snapshot is gone or was replaced, or was missing during a prune".into()
             }
+            Trace::Finished { host, .. } => {
+                format!("host {host} has stored the data of this snapshot, but the store does not list it")
+            }
+            Trace::Returned { .. } => "it was missing during a prune, which has not kept its data".into(),
         }
+    }
+
+    /// Whether one of `others`, or an accepted head, shows the loss that a witness has found.
+    pub(super) fn is_shown_by(&self, others: &[Trace], listed: &[Listed], known: &KnownDamage) -> bool {
+        let (Trace::Finished { id: own, .. } | Trace::Returned { id: own, .. }) = self else { return false };
+        let parent_of =
+            |id: &SnapshotId| listed.iter().find(|one| one.id == *id)?.snapshot.as_ref().ok()?.parent;
+        let is_it = |other: &Trace| match other {
+            Trace::Expected { id } | Trace::Head { id, .. } => id == own,
+            Trace::Gap { next, .. } => parent_of(next) == Some(*own),
+            Trace::Finished { .. } | Trace::Returned { .. } => false,
+        };
+        others.iter().any(is_it) || known.accepted.contains_key(&format!("{HEAD} {}", self.object()))
     }
 
     /// What an acceptance has to name to cover this loss.

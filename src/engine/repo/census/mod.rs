@@ -1,22 +1,25 @@
 //! The one judge of snapshots: which are there, forgotten, void, revoked, unreadable or lost.
 //!
 //! [`Census::of`] is a pure function of the evidence; `take` gathers that. A snapshot that is gone leaves up
-//! to three traces: the ledger or a protection names it, its successor holds its hash (`gaps`), or the
-//! machine that made it remembers it. When the evidence cannot tell a collected snapshot from a lost one, it
+//! to four traces: the ledger or a protection names it, its successor holds its hash (`gaps`), its segments
+//! announce it (`witness`), or the machine that made it remembers it. When the evidence cannot tell a collected snapshot from a lost one, it
 //! is lost: garbage is cheap. Whoever deletes from the repository needs a `clearance`, which a loss
 //! withholds.
 
 pub mod clearance;
 mod gaps;
+pub mod kept;
 pub mod loss;
 pub mod records;
 pub mod take;
+pub mod witness;
 
 use std::collections::{BTreeMap, HashSet};
 
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::repo::census::loss::{Loss, Trace};
 use crate::repo::census::records::Records;
+use crate::repo::census::witness::Witnesses;
 use crate::repo::read::damage::KnownDamage;
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::remembered::Head;
@@ -45,6 +48,7 @@ pub struct Evidence {
     /// The heads that this machine remembers, by host. Read first.
     pub remembered: Vec<(String, Head)>,
     pub records: Records,
+    pub witnesses: Witnesses,
     /// The stored snapshots. Listed after the records were read.
     pub listed: Vec<Listed>,
     /// Holds the losses that a person has accepted.
@@ -73,9 +77,14 @@ impl Census {
             traces.extend(gaps::find(host, listed, &evidence, lacks_expected));
         }
         for (host, head) in &evidence.remembered {
-            let listed = hosts.get(host.as_str()).map_or(&[][..], Vec::as_slice);
-            traces.extend(lost_head(host, head, listed, &evidence.records));
+            // A share that ignores case has one folder for all spellings of a name.
+            let folders = hosts.iter().filter(|(name, _)| name.eq_ignore_ascii_case(host));
+            let listed: Vec<&Listed> = folders.flat_map(|(_, listed)| listed.iter().copied()).collect();
+            traces.extend(lost_head(host, head, &listed, &evidence.records));
         }
+        let mut witnessed = evidence.witnesses.traces(&evidence.records, &evidence.listed);
+        witnessed.retain(|trace| !trace.is_shown_by(&traces, &evidence.listed, &evidence.known));
+        traces.extend(witnessed);
         let losses = traces.into_iter().map(|trace| Loss::new(trace, &evidence.known)).collect();
         Self { evidence, losses }
     }

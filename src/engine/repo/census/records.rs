@@ -86,6 +86,17 @@ impl Records {
         })
     }
 
+    /// Whether `entry` is void although no collection has seen it: it was missing then, or came too late.
+    pub(super) fn is_unseen_void(&self, entry: &Listed) -> bool {
+        entry.snapshot.as_ref().is_ok_and(|one| {
+            self.visibility.is_void(&one.id, one.epoch)
+                && !self.visibility.is_revoked(one)
+                && !self.visibility.decisions.is_forgotten(&one.id)
+                && !self.has_deleted(&entry.hash)
+                && !self.has_given_up(&entry.host, &one.id, one.sequence, one.epoch, &entry.hash)
+        })
+    }
+
     pub(super) fn has_deleted(&self, hash: &ObjectHash) -> bool {
         self.heads.as_ref().is_some_and(|heads| heads.has_deleted(hash))
     }

@@ -2,6 +2,7 @@
 
 use crate::repo::census::loss::Trace;
 use crate::repo::census::records::Records;
+use crate::repo::census::witness::Witnesses;
 use crate::repo::census::{Census, Evidence, Standing};
 use crate::repo::open::Repository;
 use crate::repo::read::damage::{self, KnownDamage};
@@ -20,16 +21,25 @@ pub fn now(repository: &Repository) -> Result<Census, SnapshotError> {
 
 /// Like [`now`], but reuses the intact records of an `earlier` listing.
 pub fn again(repository: &Repository, earlier: Vec<Listed>) -> Result<Census, SnapshotError> {
-    starting_with(repository, || snapshot::list_again(repository.client(), repository.keyring(), earlier))
+    take(repository, true, || snapshot::list_again(repository.client(), repository.keyring(), earlier))
 }
 
-/// Like [`now`], with another way to `list` the snapshots. If that shows a loss, they are listed in full.
+/// Like [`now`], with another way to `list` the snapshots, and without reading the index. If that shows a loss,
+/// they are listed in full.
 pub(in crate::repo) fn starting_with(
     repository: &Repository,
     list: impl FnOnce() -> Result<Vec<Listed>, SnapshotError>,
 ) -> Result<Census, SnapshotError> {
+    take(repository, false, list)
+}
+
+fn take(
+    repository: &Repository,
+    reads_index: bool,
+    list: impl FnOnce() -> Result<Vec<Listed>, SnapshotError>,
+) -> Result<Census, SnapshotError> {
     let (client, keyring, state_dir) = (repository.client(), repository.keyring(), repository.history_dir());
-    let mut census = look(repository, remembered::all(&state_dir), list)?;
+    let mut census = look(repository, remembered::all(&state_dir), reads_index, list)?;
     // Evidence is not read at one moment: beside a collection or a backup, it may show a loss that is none.
     for _ in 1..LOOKS_MAX {
         if census.open_losses().next().is_none() {
@@ -37,8 +47,9 @@ pub(in crate::repo) fn starting_with(
         }
         let (number, losses) = (census.visibility().epoch.number, census.losses.clone());
         let earlier = census.into_listed();
-        census =
-            look(repository, remembered::all(&state_dir), || snapshot::list_again(client, keyring, earlier))?;
+        census = look(repository, remembered::all(&state_dir), reads_index, || {
+            snapshot::list_again(client, keyring, earlier)
+        })?;
         if census.visibility().epoch.number == number && census.losses == losses {
             break;
         }
@@ -52,18 +63,23 @@ pub(in crate::repo) fn starting_with(
 
 /// The census of a past state of the repository, which predates what this machine remembers.
 pub fn past(repository: &Repository) -> Result<Census, SnapshotError> {
-    look(repository, Vec::new(), || snapshot::list_all(repository.client(), repository.keyring()))
+    look(repository, Vec::new(), true, || snapshot::list_all(repository.client(), repository.keyring()))
 }
 
 fn look(
     repository: &Repository,
     remembered: Vec<(String, Head)>,
+    reads_index: bool,
     list: impl FnOnce() -> Result<Vec<Listed>, SnapshotError>,
 ) -> Result<Census, SnapshotError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let records = Records::read(client, keyring)?;
+    let signs = || if reads_index { Witnesses::read(repository) } else { Ok(Witnesses::default()) };
+    let (witnesses, records) = client.beside(signs, || Records::read(client, keyring));
+    let (records, mut witnesses) = (records?, witnesses.map_err(SnapshotError::Store)?);
     let listed = list()?;
-    let census = Census::of(Evidence { remembered, records, listed, known: KnownDamage::default() });
+    witnesses.explain(repository, &records, &listed).map_err(SnapshotError::Store)?;
+    let census =
+        Census::of(Evidence { remembered, records, witnesses, listed, known: KnownDamage::default() });
     // Acceptances only matter if something is lost.
     if census.losses.is_empty() {
         return Ok(census);

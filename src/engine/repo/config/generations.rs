@@ -14,9 +14,10 @@ use crate::repo::objects::spare;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::refetch::Unread;
 
-pub const PREFIX: &str = "keys/generations/";
+pub const PREFIX: &str = ObjectKind::Generation.prefix();
 const SIGN_CONTEXT: &str = "generations";
 
 #[derive(Serialize, Deserialize)]

@@ -16,6 +16,7 @@ use crate::store::Store;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 
 /// How every config of every format begins.
 const OPENING: &[u8] = b"{\"format\":";
@@ -116,7 +117,8 @@ impl Reader<'_> {
 
     /// Snapshots, segments or packs whose names count.
     fn remains(&self, counts: fn(&str) -> bool) -> Result<Option<Site>, StoreError> {
-        for folder in ["snapshots/", "index/", "packs/"] {
+        for folder in [ObjectKind::Snapshot.prefix(), ObjectKind::Segment.prefix(), ObjectKind::Pack.prefix()]
+        {
             let objects = self.names(folder)?.iter().filter(|name| counts(name)).count();
             if objects > 0 {
                 return Ok(Some(Site::Remains { folder, objects }));

@@ -13,14 +13,15 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::base::time::Timestamp;
-use crate::repo::hosts::{cache, cached};
 use crate::repo::keys::certificate::Certificate;
 use crate::repo::open::Repository;
+use crate::repo::open::cache::{cache, cached};
 use crate::repo::snapshot::{self, Listed, RootChunks, Snapshot, SnapshotError, Statistics, parse_key};
 use crate::repo::wal::base::has_window;
 use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
+use crate::store::kind::ObjectKind;
 use crate::sys::parallel;
 
 const FILE: &str = "snapshot-briefs";
@@ -82,7 +83,7 @@ impl Briefs {
             by_host(client, hosts)
         } else {
             (self.listed_whole, self.is_changed) = (now, is_due);
-            client.list("snapshots/")
+            client.list(ObjectKind::Snapshot.prefix())
         };
         let listed = listed.map_err(SnapshotError::Store)?;
         let stamp = |meta: &ObjectMeta| {
@@ -123,7 +124,8 @@ impl Briefs {
 }
 
 fn by_host(client: &Client, hosts: BTreeSet<String>) -> Result<Vec<ObjectMeta>, StoreError> {
-    let folders: Vec<String> = hosts.iter().map(|host| format!("snapshots/{host}/")).collect();
+    let folders: Vec<String> =
+        hosts.iter().map(|host| format!("{}{host}/", ObjectKind::Snapshot.prefix())).collect();
     let listed = parallel::try_map(client.at_once(folders.len()), &folders, |folder| client.list(folder))?;
     Ok(listed.into_iter().flatten().collect())
 }

@@ -11,13 +11,8 @@ pub mod members;
 pub mod notes;
 
 use std::collections::BTreeMap;
-use std::io::Write as _;
 
-use serde::Serialize;
-use serde::de::DeserializeOwned;
-
-use crate::base::error_kind::{ErrorKind, chain};
-use crate::base::monitor::Local;
+use crate::base::error_kind::ErrorKind;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::repo::census::{Standing, take};
@@ -28,13 +23,9 @@ use crate::repo::keys::keyring::KeyError;
 use crate::repo::keys::slots::SlotError;
 use crate::repo::objects::evidence::EvidenceError;
 use crate::repo::open::Repository;
-use crate::repo::snapshot::twins;
-use crate::repo::snapshot::{Snapshot, SnapshotError};
+use crate::repo::snapshot::{Snapshot, SnapshotError, twins};
 use crate::repo::validity::epoch_store::EpochError;
 use crate::store::error::StoreError;
-use crate::sys::file::{atomic_replace, create_private_dir, read_bounded};
-
-const CACHE_MAX_BYTES: u64 = 1 << 30;
 
 #[derive(Debug, thiserror::Error)]
 pub enum HostsError {
@@ -96,28 +87,4 @@ pub fn overview(repository: &Repository, now: Timestamp) -> Result<Overview, Hos
         snapshots.iter().map(|one| (one.host.as_str(), one.signer.as_ref())).collect();
     let members = roll.members(&signers, &revoked);
     Ok(Overview { snapshots, members, has_loss })
-}
-
-/// The contents of the cache file `name`; empty if it is missing or has changed.
-fn cached<T: DeserializeOwned + Default>(repository: &Repository, name: &str) -> T {
-    let bytes = read_bounded(&repository.cache_dir().join(name), CACHE_MAX_BYTES).unwrap_or_default();
-    let parts = bytes.split_at_checked(blake3::OUT_LEN);
-    let intact = parts.filter(|(hash, json)| blake3::hash(json).as_bytes() == *hash);
-    intact.and_then(|(_, json)| serde_json::from_slice(json).ok()).unwrap_or_default()
-}
-
-/// Writes the cache file `name`. A failure only costs requests next time.
-fn cache(repository: &Repository, name: &str, value: &impl Serialize) {
-    // These types can always be serialised.
-    let json = serde_json::to_vec(value).unwrap_or_default();
-    let directory = repository.cache_dir();
-    let written = create_private_dir(&directory).and_then(|()| {
-        atomic_replace(&directory.join(name), |file| {
-            file.write_all(blake3::hash(&json).as_bytes())?;
-            file.write_all(&json)
-        })
-    });
-    if let Err(error) = written {
-        repository.listener().unusable(Local::Cache, &chain(&error));
-    }
 }

@@ -5,96 +5,92 @@
 //! snapshots, sessions and statements, but never overwrite an object. It can delete only its own sessions.
 
 use crate::base::role::Role;
-use crate::repo::early::BARRIER_KEY;
+use crate::base::role::Role::{Maintainer, Restorer, Writer};
 use crate::repo::layout::host_for_key;
+use crate::store::kind::ObjectKind;
 use crate::store::rights::{Act, Grant};
 
-/// A grant's name, its act, and its keys, in which `HOST` stands for the name of a writer's host.
-type Row = (&'static str, Act, &'static [&'static str]);
-
+/// The grants of each role, in the order in which a policy has them.
 #[rustfmt::skip]
-const WRITER: &[Row] = &[
-    ("Read", Act::Read, &[
-        "config",
-        "keys/config.spare",
-        "keys/generations/*",
-        "keys/writer-HOST-*",
-        "index/*",
-        "snapshots/HOST/*",
-        "epochs/*",
-        "evidence/checks/damage/*",
+const GRANTS: &[(Role, &str, Act)] = &[
+    (Writer, "Read", Act::Read), (Writer, "Add", Act::Create), (Writer, "EndSessions", Act::Delete),
+    (Maintainer, "LookBack", Act::ListVersions), (Maintainer, "Read", Act::ReadVersions),
+    (Maintainer, "Add", Act::Create), (Maintainer, "Collect", Act::Delete),
+    (Maintainer, "Sweep", Act::DeleteVersions),
+    (Restorer, "LookBack", Act::ListVersions), (Restorer, "Read", Act::ReadVersions),
+    (Restorer, "WarmUp", Act::WarmUp), (Restorer, "AddKeys", Act::Create),
+    (Restorer, "MarkHosts", Act::Create), (Restorer, "KeepAside", Act::Create),
+    (Restorer, "RemoveKeys", Act::Delete), (Restorer, "Vouch", Act::Create),
+    (Restorer, "EndSessions", Act::Delete), (Restorer, "MergeVerifiedLists", Act::Delete),
+];
+
+/// A role, the name of its grant, and what follows the kind's prefix. `HOST` stands for a writer's host.
+type Right = (Role, &'static str, &'static str);
+
+const ADD: Right = (Maintainer, "Add", "*");
+const COLLECT: Right = (Maintainer, "Collect", "*");
+/// Needed to record that a removed key's signatures are invalid, and to republish verified packs.
+const VOUCH: Right = (Restorer, "Vouch", "*");
+
+/// Who may do what with objects of `kind`.
+fn rights(kind: ObjectKind) -> &'static [Right] {
+    match kind {
+        ObjectKind::Config => &[(Writer, "Read", ""), (Restorer, "AddKeys", "")],
+        ObjectKind::Generation => &[(Writer, "Read", "*")],
+        ObjectKind::Slot => &[
+            (Writer, "Read", "config.spare"),
+            (Writer, "Read", "writer-HOST-*"),
+            (Restorer, "AddKeys", "*"),
+            (Restorer, "RemoveKeys", "*"),
+        ],
+        // Warming up is only needed if packs are in an archive class.
+        ObjectKind::Pack => &[(Writer, "Add", "*"), ADD, COLLECT, (Restorer, "WarmUp", "*")],
+        ObjectKind::Segment => &[(Writer, "Read", "*"), (Writer, "Add", "*"), ADD, COLLECT, VOUCH],
+        ObjectKind::Snapshot => &[(Writer, "Read", "HOST/*"), (Writer, "Add", "HOST/*"), ADD, COLLECT],
+        ObjectKind::Session => &[
+            (Writer, "Add", "HOST/*"),
+            (Writer, "EndSessions", "HOST/*"),
+            ADD,
+            COLLECT,
+            VOUCH,
+            (Restorer, "EndSessions", "*"),
+        ],
+        ObjectKind::Epoch => &[(Writer, "Read", "*"), ADD, COLLECT, VOUCH],
+        ObjectKind::Decision | ObjectKind::Probe => &[ADD, COLLECT],
+        ObjectKind::HostNote => &[(Writer, "Add", "HOST/*"), ADD, COLLECT, (Restorer, "MarkHosts", "*")],
+        ObjectKind::Evidence => &[
+            (Writer, "Read", "checks/damage/*"),
+            ADD,
+            (Restorer, "AddKeys", "*"),
+            (Restorer, "MergeVerifiedLists", "checks/verified/*"),
+        ],
+        ObjectKind::Runbook => &[(Restorer, "AddKeys", "*")],
         // Sealed like packs. A writer copies them between replicas, and reads the histories of timelines.
-        "wal/*",
-    ]),
-    ("Add", Act::Create, &[
-        "packs/*",
-        "index/*",
-        "snapshots/HOST/*",
-        "sessions/HOST/*",
-        "hosts/HOST/*",
-        "wal/*",
-    ]),
-    ("EndSessions", Act::Delete, &["sessions/HOST/*"]),
-];
-
-#[rustfmt::skip]
-const MAINTAINER: &[Row] = &[
-    ("LookBack", Act::ListVersions, &["*"]),
-    ("Read", Act::ReadVersions, &["*"]),
-    ("Add", Act::Create, &[
-        "packs/*",
-        "index/*",
-        "snapshots/*",
-        "sessions/*",
-        "epochs/*",
-        "decisions/*",
-        "hosts/*",
-        "evidence/*",
-        "probe/*",
-        "aside/*",
-        "wal/*",
-        BARRIER_KEY,
-    ]),
-    ("Collect", Act::Delete, &[
-        "packs/*",
-        "index/*",
-        "snapshots/*",
-        "sessions/*",
-        "epochs/*",
-        "decisions/*",
-        "hosts/*",
-        "probe/*",
-        "wal/*",
-    ]),
-    ("Sweep", Act::DeleteVersions, &["*"]),
-];
-
-const RESTORER: &[Row] = &[
-    ("LookBack", Act::ListVersions, &["*"]),
-    ("Read", Act::ReadVersions, &["*"]),
-    // Only needed if packs are in an archive class.
-    ("WarmUp", Act::WarmUp, &["packs/*"]),
-    ("AddKeys", Act::Create, &["config", "keys/*", "evidence/*", "runbooks/*"]),
-    ("MarkHosts", Act::Create, &["hosts/*"]),
-    ("KeepAside", Act::Create, &["aside/*"]),
-    ("RemoveKeys", Act::Delete, &["keys/*", "aside/keys/*"]),
-    // Needed to record that a removed key's signatures are invalid, and to republish verified packs.
-    ("Vouch", Act::Create, &["epochs/*", "index/*", "sessions/*"]),
-    ("EndSessions", Act::Delete, &["sessions/*"]),
-    ("MergeVerifiedLists", Act::Delete, &["evidence/checks/verified/*"]),
-];
+        ObjectKind::Log => &[(Writer, "Read", "*"), (Writer, "Add", "*"), ADD, COLLECT],
+        ObjectKind::Aside => &[ADD, (Restorer, "KeepAside", "*"), (Restorer, "RemoveKeys", "keys/*")],
+        ObjectKind::Barrier => &[(Maintainer, "Add", "state")],
+        ObjectKind::Parity | ObjectKind::EarlyClaim => &[],
+        // Its prefix is empty, so these cover every kind.
+        ObjectKind::Foreign => &[
+            (Maintainer, "LookBack", "*"),
+            (Maintainer, "Read", "*"),
+            (Maintainer, "Sweep", "*"),
+            (Restorer, "LookBack", "*"),
+            (Restorer, "Read", "*"),
+        ],
+    }
+}
 
 /// The rights of `role`; `host` matters only for a writer.
 pub fn grants(role: Role, host: &str) -> Vec<Grant> {
-    let rows = match role {
-        Role::Writer => WRITER,
-        Role::Maintainer => MAINTAINER,
-        Role::Restorer => RESTORER,
-    };
     let host = host_for_key(host);
-    let grant = |&(name, act, keys): &Row| {
-        let keys = keys.iter().map(|key| key.replace("HOST", &host)).collect();
-        Grant { name, act, keys }
+    let grant = |&(_, name, act): &(Role, &'static str, Act)| {
+        let of_kind = |kind: &ObjectKind| {
+            let own = rights(*kind).iter().filter(move |right| (right.0, right.1) == (role, name));
+            own.map(|(.., rest)| format!("{}{}", kind.prefix(), rest.replace("HOST", &host)))
+                .collect::<Vec<_>>()
+        };
+        Grant { name, act, keys: ObjectKind::ALL.iter().flat_map(of_kind).collect() }
     };
-    rows.iter().map(grant).collect()
+    GRANTS.iter().filter(|grant| grant.0 == role).map(grant).collect()
 }

@@ -17,16 +17,17 @@ use crate::repo::config::Config;
 use crate::repo::keys::keyring::{KeyError, Keyring};
 use crate::repo::keys::publisher::verify_segment;
 use crate::repo::keys::slots::companions;
-use crate::repo::objects::evidence::{self, EVIDENCE_PREFIX, EvidenceError, RUNBOOKS_PREFIX};
-use crate::repo::objects::spare;
-use crate::repo::objects::spare::Pair;
-use crate::repo::validity::{epoch, epoch_store, forget};
+use crate::repo::layout;
+use crate::repo::objects::evidence::{self, EvidenceError};
+use crate::repo::objects::spare::{self, Pair};
+use crate::repo::snapshot::{self, SnapshotError};
+use crate::repo::validity::{epoch_store, forget};
 use crate::repo::wal::name::Stored;
 use crate::repo::wal::object;
-use crate::repo::{layout, snapshot};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 
 /// The result of verifying one copy of an object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,50 +61,53 @@ pub fn verdict(
 ) -> Verdict {
     let of = |good: bool| if good { Verdict::Good } else { Verdict::Bad };
     let text = key.as_str();
-    if text == "config" {
-        return of(Config::decode(body, "a copy").is_ok());
-    }
     if let Some(Ok(original)) = spare::original_of(text).map(Key::new) {
         return of(spare::decode(&original, body).is_some());
     }
-    if text.starts_with(layout::KEYS_PREFIX) {
-        return companions::is_sound(keyring, text, body).map_or(Verdict::Unknown, of);
+    match key.kind() {
+        ObjectKind::Config => of(Config::decode(body, "a copy").is_ok()),
+        ObjectKind::Generation | ObjectKind::Slot => {
+            companions::is_sound(keyring, text, body).map_or(Verdict::Unknown, of)
+        }
+        ObjectKind::Epoch => of(epoch_store::is_sound(keyring, text, body)),
+        ObjectKind::Decision => of(forget::decode(keyring, key, body).is_ok()),
+        ObjectKind::Segment if segment_name(text).is_none() => Verdict::Unknown,
+        ObjectKind::Segment => {
+            let segment = decode_segment(keyring.index_identities(), body);
+            of(segment.is_ok_and(|segment| verify_segment(keyring, &segment).is_ok()))
+        }
+        ObjectKind::Snapshot => {
+            match snapshot::parse_key(text).map(|(host, id)| snapshot::decode(keyring, host, &id, body)) {
+                None | Some(Err(SnapshotError::Key(_) | SnapshotError::Unchecked { .. })) => Verdict::Unknown,
+                Some(decoded) => of(decoded.is_ok()),
+            }
+        }
+        ObjectKind::Evidence | ObjectKind::Runbook | ObjectKind::HostNote => {
+            match evidence::verify(keyring, key, body) {
+                Ok(()) => Verdict::Good,
+                Err(EvidenceError::Key(_)) => Verdict::Unknown,
+                Err(_) => Verdict::Bad,
+            }
+        }
+        ObjectKind::Log => {
+            let Some(stored) = Stored::parse(key) else { return Verdict::Unknown };
+            match keyring.need_newest().and_then(|()| object::identities(keyring, stored.file)) {
+                Ok(identities) => of(object::open(keyring, identities, key, body).is_ok()),
+                Err(_) => Verdict::Unknown,
+            }
+        }
+        ObjectKind::Pack => {
+            let Some(row) = pack_name(text).and_then(|name| packs(&name)) else { return Verdict::Unknown };
+            sound_directory(keyring, &row, key, body).map_or(Verdict::Unknown, |found| of(found.is_some()))
+        }
+        ObjectKind::Session
+        | ObjectKind::Probe
+        | ObjectKind::Aside
+        | ObjectKind::Parity
+        | ObjectKind::Barrier
+        | ObjectKind::EarlyClaim
+        | ObjectKind::Foreign => Verdict::Unknown,
     }
-    if text.starts_with(epoch::PREFIX) {
-        return of(epoch_store::is_sound(keyring, text, body));
-    }
-    if text.starts_with(layout::DECISIONS_PREFIX) {
-        return of(forget::decode(keyring, key, body).is_ok());
-    }
-    if segment_name(text).is_some() {
-        let segment = decode_segment(keyring.index_identities(), body);
-        return of(segment.is_ok_and(|segment| verify_segment(keyring, &segment).is_ok()));
-    }
-    if let Some((host, id)) = snapshot::parse_key(text) {
-        return match keyring.meta_identities("verifying copies") {
-            Ok(_) => match snapshot::decode(keyring, host, &id, body) {
-                Err(snapshot::SnapshotError::Unchecked { .. }) => Verdict::Unknown,
-                decoded => of(decoded.is_ok()),
-            },
-            Err(_) => Verdict::Unknown,
-        };
-    }
-    if [EVIDENCE_PREFIX, RUNBOOKS_PREFIX, layout::HOSTS_PREFIX].iter().any(|prefix| text.starts_with(prefix))
-    {
-        return match evidence::verify(keyring, key, body) {
-            Ok(()) => Verdict::Good,
-            Err(EvidenceError::Key(_)) => Verdict::Unknown,
-            Err(_) => Verdict::Bad,
-        };
-    }
-    if let Some(stored) = Stored::parse(key) {
-        return match keyring.need_newest().and_then(|()| object::identities(keyring, stored.file)) {
-            Ok(identities) => of(object::open(keyring, identities, key, body).is_ok()),
-            Err(_) => Verdict::Unknown,
-        };
-    }
-    let Some(row) = pack_name(text).and_then(|name| packs(&name)) else { return Verdict::Unknown };
-    sound_directory(keyring, &row, key, body).map_or(Verdict::Unknown, |found| of(found.is_some()))
 }
 
 /// Compares `key` with its spare copy. An invalid object without an intact spare is `Lost`.
@@ -121,7 +125,7 @@ pub fn compare_spare(client: &Client, keyring: &Keyring, key: &Key) -> Result<Pa
 pub fn is_of(client: &Client, keyring: &Keyring) -> Result<bool, StoreError> {
     /// Maximum number of objects tried in each folder.
     const TRIED: usize = 64;
-    for folder in [layout::KEYS_PREFIX, "snapshots/", "index/"] {
+    for folder in [layout::KEYS_PREFIX, ObjectKind::Snapshot.prefix(), ObjectKind::Segment.prefix()] {
         let listed = client.list(folder)?;
         // A spare copy is intact whatever the key.
         for meta in listed.iter().filter(|meta| spare::original_of(meta.key.as_str()).is_none()).take(TRIED) {

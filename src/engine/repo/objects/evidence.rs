@@ -26,12 +26,13 @@ use crate::repo::objects::record::{self, RecordError};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::refetch::{Unread, get_verified};
 
 /// Records of runs and drills: `evidence/<kind>/<subject>/<name>`.
-pub const EVIDENCE_PREFIX: &str = "evidence/";
+pub const EVIDENCE_PREFIX: &str = ObjectKind::Evidence.prefix();
 /// Published runbooks: `runbooks/<name>/<version>`.
-pub const RUNBOOKS_PREFIX: &str = "runbooks/";
+pub const RUNBOOKS_PREFIX: &str = ObjectKind::Runbook.prefix();
 pub const SCHEMA: &str = "lifeboat.evidence/1";
 const SIGN_CONTEXT: &str = "evidence";
 /// Maximum invalid objects reported individually.

@@ -11,18 +11,17 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 
 use crate::base::{hex, limits};
-use crate::repo::layout::{self, CONFIG_KEY};
+use crate::repo::layout::CONFIG_KEY;
 use crate::repo::objects::delete;
-use crate::repo::validity::epoch;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::{CONFIG_SPARE, ObjectKind};
 use crate::store::refetch::{self, Unread};
 use crate::store::replicas::SpareRules;
 
 const SUFFIX: &str = ".spare";
-/// The config's spare is below `keys/`, so that any role allowed to write keys can write it.
-const CONFIG_SPARE: &str = "keys/config.spare";
+
 /// Size of a spare's header: the hash in hexadecimal, plus a line feed.
 const HEAD_BYTES: usize = 65;
 
@@ -53,8 +52,7 @@ pub fn original_of(key: &str) -> Option<&str> {
 
 /// Whether the object `key` should have a spare copy.
 pub fn has_spare(key: &str) -> bool {
-    let folders = [layout::KEYS_PREFIX, epoch::PREFIX, layout::DECISIONS_PREFIX];
-    key == CONFIG_KEY || !key.ends_with(SUFFIX) && folders.iter().any(|folder| key.starts_with(folder))
+    ObjectKind::of(key).traits().has_spare && !key.ends_with(SUFFIX)
 }
 
 fn head(key: &Key, body: &[u8]) -> [u8; HEAD_BYTES] {
@@ -158,7 +156,7 @@ pub enum Pair {
 }
 
 pub fn compare(client: &Client, key: &Key) -> Result<Pair, StoreError> {
-    let is_list = key.as_str().starts_with(epoch::PREFIX);
+    let is_list = key.kind() == ObjectKind::Epoch;
     let max_bytes = if is_list { limits::SEGMENT_MAX_BYTES } else { limits::RECORD_MAX_BYTES };
     let get = |key: &Key, max_bytes| match refetch::get_settled(client, key, max_bytes) {
         Ok(body) => Ok(Some(body)),

@@ -14,11 +14,11 @@ use crate::repo::layout::{DECISIONS_PREFIX, KEYS_PREFIX};
 use crate::repo::open::history_dir;
 use crate::repo::open::pin::Known;
 use crate::repo::read::damage;
-use crate::repo::snapshot::remembered;
-use crate::repo::snapshot::snapshot_key;
+use crate::repo::snapshot::{remembered, snapshot_key};
 use crate::repo::validity::epoch;
 use crate::store::client::Client;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::prefetch::Read;
 
 /// Hosts whose newest snapshots are looked for early. A machine mostly has one.
@@ -48,8 +48,15 @@ pub fn beside_key(client: &Client, state: &Path, config: &Config, purpose: Purpo
     heads.take(HEADS_MAX).for_each(|key| client.prefetch(Read::Stat(key)));
     let damage = damage::directory();
     let prefixes: &[&str] = match purpose {
-        Purpose::Backup => &["index/", &damage],
-        Purpose::Restore => &["index/", &damage, "packs/", epoch::PREFIX, DECISIONS_PREFIX, "snapshots/"],
+        Purpose::Backup => &[ObjectKind::Segment.prefix(), &damage],
+        Purpose::Restore => &[
+            ObjectKind::Segment.prefix(),
+            &damage,
+            ObjectKind::Pack.prefix(),
+            epoch::PREFIX,
+            DECISIONS_PREFIX,
+            ObjectKind::Snapshot.prefix(),
+        ],
         Purpose::Other => &[],
     };
     prefixes.iter().for_each(|prefix| client.prefetch(Read::List((*prefix).into())));

@@ -22,6 +22,7 @@ use crate::repo::objects::copies::slice;
 use crate::repo::read::{IndexedRepository, ReadError, pack_error};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::sys::process::beside;
 
 /// Maximum gap between a pack's header and its first range for both to be fetched in one request.
@@ -133,7 +134,7 @@ impl IndexedRepository {
             Ok(object) => object,
             Err(source) => return Some(Err(ReadError::Fetch { pack: pack.name, source })),
         };
-        let key = Key::new("packs").ok()?;
+        let key = Key::new(ObjectKind::Pack.top()).ok()?;
         let of_object = |range: Range<u64>| slice(&key, &object, range);
         let reader = PackReader::open(identities, pack.sealed_len, of_object).ok()?;
         let reader = Arc::new(reader);
@@ -177,7 +178,7 @@ impl IndexedRepository {
         let entry = self.ahead.beginning(&pack.name);
         let mut beginning = entry.lock().unwrap_or_else(PoisonError::into_inner);
         let have = beginning.len() as u64;
-        let key = Key::new("packs")?;
+        let key = Key::new(ObjectKind::Pack.top())?;
         if range.end <= have {
             return slice(&key, &beginning, range);
         }

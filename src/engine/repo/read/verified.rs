@@ -22,10 +22,16 @@ use crate::repo::objects::delete;
 use crate::repo::objects::evidence::{self, Audience, EVIDENCE_PREFIX, EvidenceError, New};
 use crate::store::client::Client;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 
 const PLACE: [&str; 2] = ["checks", "verified"];
 /// Maximum packs per list: about 11 MiB, which is below the record size limit.
 const PACKS_MAX: usize = 1 << 19;
+
+/// Whether `key` is one of these lists, which checks merge and delete.
+pub fn is_list(key: &str) -> bool {
+    key.strip_prefix(ObjectKind::Evidence.prefix()).is_some_and(|rest| rest.split('/').take(2).eq(PLACE))
+}
 
 /// All packs that restorers have verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -24,6 +24,7 @@ use crate::store::ObjectMeta;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::refetch::get_settled;
 use crate::sys::error::SysError;
 use crate::sys::file::create_private_dir;
@@ -68,7 +69,8 @@ impl Chain {
         let lock = create_private_dir(&dir).ok();
         let lock = lock.and_then(|()| acquire_waiting(&dir.join(format!("{host}.lock"))).ok());
         let head = Head::read(&state_dir, &host);
-        let mut listed = client.list(&format!("snapshots/{host}/")).map_err(ChainError::Store)?;
+        let mut listed =
+            client.list(&format!("{}{host}/", ObjectKind::Snapshot.prefix())).map_err(ChainError::Store)?;
         listed.sort_by_key(|meta| Reverse(meta.modified));
         let ids: Vec<SnapshotId> = listed.iter().filter_map(id_of).collect();
         let stored_head = head.as_ref().filter(|head| ids.contains(&head.id));

@@ -5,8 +5,10 @@
 //! rereads the newest record: a backup that garbage collection has invalidated restarts instead of reporting
 //! success. A separate session record makes collectors wait, but safety does not depend on it.
 
+use std::collections::HashMap;
 use std::fs;
 use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use bytes::Bytes;
@@ -27,9 +29,13 @@ use crate::repo::validity::epoch_store::{self, EpochError, Standing};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
-use crate::sys::process::beside;
+use crate::store::kind::ObjectKind;
+use crate::sys::process::{ProcessMark, beside};
 
-pub const SESSIONS_PREFIX: &str = "sessions/";
+pub const SESSIONS_PREFIX: &str = ObjectKind::Session.prefix();
+const SCHEMA: &str = "lifeboat.session/1";
+/// Follows the key in the note of a session that has announced its snapshot.
+const ANNOUNCED: &str = "\nannounced";
 pub const SESSION_CONTEXT: &str = "session";
 
 /// How often a snapshot is begun anew while collections keep overtaking it.
@@ -59,6 +65,62 @@ pub struct SessionRecord {
     pub host: String,
     /// When the session began; collectors use this to decide how long to wait.
     pub started: Timestamp,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub process: Option<ProcessMark>,
+    /// Makes this the record of no session. It says that the session with this id, which had announced its
+    /// snapshot, has ended without one that counts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failed: Option<SnapshotId>,
+}
+
+impl SessionRecord {
+    /// Stores the record, and returns its key.
+    fn create(&self, client: &Client, keyring: &Keyring) -> Result<Key, SessionError> {
+        let text = session_key(&self.host, &self.id);
+        let body = record::encode(keyring, SESSION_CONTEXT, self)
+            .map_err(|source| SessionError::Record { key: text.clone(), source })?;
+        let key = Key::new(text).map_err(SessionError::Store)?;
+        if let Err(error) = client.create(&key, Bytes::from(body)) {
+            // Best-effort clean-up: the failed write may still have reached some replicas.
+            let _ = delete::one(client, &key);
+            return Err(SessionError::Store(error));
+        }
+        Ok(key)
+    }
+}
+
+/// Says that the session `id` has made no snapshot. The record is dated 1970, so that no release waits for it.
+fn note_failure(client: &Client, keyring: &Keyring, host: &str, id: SnapshotId) -> Result<(), SessionError> {
+    let (schema, own, host) = (SCHEMA.into(), snapshot::id_of(host, random_bytes()), host.to_owned());
+    let record = SessionRecord {
+        schema,
+        id: own,
+        host,
+        started: Timestamp::default(),
+        process: None,
+        failed: Some(id),
+    };
+    record.create(client, keyring).map(drop)
+}
+
+/// The sessions that have not ended, or have failed, each with the key of the record that says so.
+pub fn unfinished(client: &Client, keyring: &Keyring) -> Result<HashMap<SnapshotId, String>, StoreError> {
+    let mut found = HashMap::new();
+    for meta in client.list(SESSIONS_PREFIX)? {
+        let key = meta.key.as_str();
+        found.extend(SnapshotId::parse(meta.key.split().1).map(|id| (id, key.to_owned())));
+        let body = match client.get_bounded(&meta.key, limits::RECORD_MAX_BYTES) {
+            Err(error) if error.is_of_one_object() => continue,
+            body => body?,
+        };
+        let read = record::decode::<SessionRecord>(keyring, SESSION_CONTEXT, &body).ok();
+        let own = read.filter(|(record, signer)| signer.allows_host(&record.host));
+        // A host speaks only for its own sessions.
+        let failed =
+            own.and_then(|(record, _)| record.failed.filter(|id| snapshot::belongs(&record.host, id)));
+        found.extend(failed.map(|id| (id, key.to_owned())));
+    }
+    Ok(found)
 }
 
 pub fn session_key(host: &str, id: &SnapshotId) -> String {
@@ -69,11 +131,6 @@ pub fn session_key(host: &str, id: &SnapshotId) -> String {
 pub fn parse_session_key(key: &str) -> Option<(&str, SnapshotId)> {
     let (host, id) = key.strip_prefix(SESSIONS_PREFIX)?.split_once('/')?;
     Some((host, SnapshotId::parse(id)?))
-}
-
-/// Deletes the record of a session that was interrupted. Any other `key` is left alone.
-pub fn withdraw(client: &Client, key: &str) -> Result<(), StoreError> {
-    if parse_session_key(key).is_some() { delete::one(client, &Key::new(key)?) } else { Ok(()) }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -131,6 +188,9 @@ pub struct Session {
     chain: Mutex<SegmentChain>,
     /// See [`Session::note_in`].
     note: Option<PathBuf>,
+    keyring: Keyring,
+    /// True once the last segment may be in the store.
+    is_announced: AtomicBool,
 }
 
 /// A session whose record is stored, but which has not read the epoch record yet.
@@ -152,18 +212,9 @@ impl Announced {
         keyring.need_host(host)?;
         keyring.need_newest()?;
         let id = snapshot::id_of(host, random_bytes());
-        let text = session_key(host, &id);
-        let record =
-            SessionRecord { schema: "lifeboat.session/1".into(), id, host: host.to_owned(), started: now };
-        let body = record::encode(keyring, SESSION_CONTEXT, &record)
-            .map_err(|source| SessionError::Record { key: text.clone(), source })?;
-        let key = Key::new(text).map_err(SessionError::Store)?;
-        if let Err(error) = client.create(&key, Bytes::from(body)) {
-            // Best-effort clean-up: the failed write may still have reached some replicas.
-            let _ = delete::one(client, &key);
-            return Err(SessionError::Store(error));
-        }
-        Ok(Self { id, host: host.to_owned(), key })
+        let (schema, host, process) = (SCHEMA.into(), host.to_owned(), ProcessMark::own());
+        let record = SessionRecord { schema, id, host, started: now, process, failed: None };
+        Ok(Self { id, key: record.create(client, keyring)?, host: record.host })
     }
 
     /// Reads the newest epoch record.
@@ -177,8 +228,9 @@ impl Announced {
                 Err(SessionError::Revoked)
             }
             Ok((standing, epoch)) => {
-                let chain = Mutex::default();
-                Ok(Session { client: client.clone(), id, host, key, standing, epoch, chain, note: None })
+                let (client, keyring) = (client.clone(), keyring.clone());
+                let (chain, note, is_announced) = Default::default();
+                Ok(Session { client, id, host, key, standing, epoch, chain, note, keyring, is_announced })
             }
             Err(error) => {
                 let _ = delete::one(client, &key);
@@ -224,10 +276,20 @@ impl Session {
     /// for it. Errors are ignored: at worst `prune` has to wait.
     pub fn note_in(&mut self, note: PathBuf) {
         if let Ok(left) = fs::read_to_string(&note) {
-            let _ = withdraw(&self.client, &left);
+            self.withdraw(&left);
         }
         let _ = fs::write(&note, self.key.as_str());
         self.note = Some(note);
+    }
+
+    /// Ends the interrupted session that the note `left` names.
+    fn withdraw(&self, left: &str) {
+        let (key, is_announced) = left.strip_suffix(ANNOUNCED).map_or((left, false), |key| (key, true));
+        if let (Some((host, id)), Ok(key)) = (parse_session_key(key), Key::new(key))
+            && (!is_announced || note_failure(&self.client, &self.keyring, host, id).is_ok())
+        {
+            let _ = delete::one(&self.client, &key);
+        }
     }
 
     fn end(&self) {
@@ -248,6 +310,27 @@ impl Session {
 
     /// Sorts `rows`, whose packs are durable, and publishes them as the session's next segment.
     pub fn publish(&self, keyring: &Keyring, rows: &mut SegmentRows) -> Result<SegmentName, SessionError> {
+        self.publish_as(keyring, rows, false)
+    }
+
+    /// Like [`Self::publish`], for the segment that announces the snapshot. It may be empty. From here on, a
+    /// snapshot that is missing counts as lost, unless the session says that it has failed.
+    pub fn publish_last(
+        &self,
+        keyring: &Keyring,
+        rows: &mut SegmentRows,
+    ) -> Result<SegmentName, SessionError> {
+        self.is_announced.store(true, Ordering::Relaxed);
+        let _ = self.note.as_ref().map(|note| fs::write(note, format!("{}{ANNOUNCED}", self.key)));
+        self.publish_as(keyring, rows, true)
+    }
+
+    fn publish_as(
+        &self,
+        keyring: &Keyring,
+        rows: &mut SegmentRows,
+        is_last: bool,
+    ) -> Result<SegmentName, SessionError> {
         rows.sort();
         // Hold the lock during the upload, because the segments of a session form a chain.
         let mut chain = self.chain.lock().unwrap_or_else(PoisonError::into_inner);
@@ -259,6 +342,8 @@ impl Session {
             certificate: keyring.certificate().clone(),
             publisher: None,
             replaces: Vec::new(),
+            epoch: Some(self.epoch),
+            is_last,
         };
         let sign = |hash: &[u8; 32]| keyring.sign(segment::SIGN_CONTEXT, hash);
         let object = segment::encode_segment(&header, rows, keyring.index_recipient(), sign)
@@ -295,6 +380,8 @@ impl Session {
             return Err(EpochError::RolledBack { known, found }.into());
         }
         if newest.has_overtaken(snapshot.epoch) {
+            // Otherwise the void record could pass for one that a collection has missed.
+            let _ = note_failure(&self.client, keyring, &self.host, self.id);
             return Err(SessionError::Overtaken);
         }
         if newest.removed().any(|key| *key == keyring.signing_key().public()) {
@@ -321,6 +408,10 @@ impl Session {
 
     /// Ends without a snapshot; the next backup uses the published segments.
     pub fn abandon(self) {
-        self.end();
+        let is_announced = self.is_announced.load(Ordering::Relaxed);
+        // If the failure cannot be noted, the session's own record stays, and explains as much.
+        if !is_announced || note_failure(&self.client, &self.keyring, &self.host, self.id).is_ok() {
+            self.end();
+        }
     }
 }

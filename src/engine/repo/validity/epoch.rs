@@ -10,15 +10,17 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer, de::Error as _};
+use serde::de::Error as _;
+use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::base::ids::ObjectHash;
 use crate::base::time::Timestamp;
 use crate::crypto::sign::PublicKey;
+use crate::store::kind::ObjectKind;
 
 /// The value of the record's `schema` field.
 pub const SCHEMA: &str = "lifeboat.epoch/1";
-pub const PREFIX: &str = "epochs/";
+pub const PREFIX: &str = ObjectKind::Epoch.prefix();
 /// The highest number that a record can have: eight digits.
 pub const NUMBER_MAX: u64 = 99_999_999;
 

@@ -168,6 +168,11 @@ pub fn newest_since(client: &Client, keyring: &Keyring, known: &Epoch) -> Result
     Ok(newest(client, keyring)?.epoch)
 }
 
+/// When the record `number` was written, if it is still there.
+pub fn time_of(client: &Client, keyring: &Keyring, number: u64) -> Option<Timestamp> {
+    Some(read_record(client, keyring, number).ok()??.time)
+}
+
 fn read_record(client: &Client, keyring: &Keyring, number: u64) -> Result<Option<Epoch>, EpochError> {
     let decode = |body: &Bytes| Ok(decode_record(keyring, number, body)?.map(|epoch| (epoch, body.clone())));
     let get = || read(client, record_key(number), limits::RECORD_MAX_BYTES, decode);

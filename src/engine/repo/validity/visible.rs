@@ -9,12 +9,12 @@ use std::collections::{BTreeSet, HashSet};
 
 use crate::base::ids::SnapshotId;
 use crate::repo::keys::keyring::Keyring;
-use crate::repo::snapshot::twins;
-use crate::repo::snapshot::{self, Listed, Snapshot, SnapshotError};
+use crate::repo::snapshot::{self, Listed, Snapshot, SnapshotError, twins};
 use crate::repo::validity::epoch::Epoch;
 use crate::repo::validity::epoch_store::{self, EpochError};
 use crate::repo::validity::forget::{DecisionError, Decisions};
 use crate::store::client::Client;
+use crate::store::kind::ObjectKind;
 use crate::text::format;
 
 /// The records that decide whether a snapshot is visible.
@@ -142,7 +142,8 @@ pub fn find_past_damage(
         return Err(not_found());
     }
     let wanted = spec.to_ascii_lowercase();
-    let objects = snapshot::objects(client.list("snapshots/").map_err(SnapshotError::Store)?);
+    let objects =
+        snapshot::objects(client.list(ObjectKind::Snapshot.prefix()).map_err(SnapshotError::Store)?);
     let mut matches: Vec<Snapshot> = Vec::new();
     let (mut damaged, mut epoch_damage) = (None, None);
     for (key, host, id) in &objects {

@@ -31,6 +31,9 @@ pub struct Span {
     /// The same for keys that vouch for each other's backups: a group, one host's, or all of higher roles.
     #[serde(skip)]
     pub circle: [u8; 16],
+    /// The same for the backups of one database by one job of one host.
+    #[serde(skip)]
+    pub job: [u8; 16],
 }
 
 impl Span {
@@ -51,6 +54,7 @@ impl Span {
             finished: detail(FINISHED).and_then(|it| it.parse().ok()).map_or(stored, of_micros),
             window: detail(WINDOW).and_then(|it| it.parse().ok()).map(Duration::from_secs),
             circle: [0; 16],
+            job: [0; 16],
         })
     }
 
@@ -83,9 +87,10 @@ impl<'a> Base<'a> {
             Some((_, Some(group))) => format!("group {group}"),
             _ => format!("host {}", snapshot.host),
         };
-        let hash = blake3::hash(circle.as_bytes());
-        let circle = std::array::from_fn(|at| hash.as_bytes()[at]);
-        Some(Self { snapshot, attachment, span: Span { circle, ..Span::of(attachment, snapshot.finished)? } })
+        let digest = |text: String| blake3::hash(text.as_bytes()).as_bytes().as_chunks::<16>().0[0];
+        let job = digest(format!("{:?}", (&snapshot.host, &snapshot.job, &attachment.name)));
+        let span = Span { circle: digest(circle), job, ..Span::of(attachment, snapshot.finished)? };
+        Some(Self { snapshot, attachment, span })
     }
 
     /// The base backups in `snapshots`, oldest first.

@@ -22,4 +22,6 @@ pub mod stream;
 pub mod target;
 pub mod window;
 
-pub const PREFIX: &str = "wal/";
+use crate::store::kind::ObjectKind;
+
+pub const PREFIX: &str = ObjectKind::Log.prefix();

@@ -54,15 +54,45 @@ pub struct Needed<'a> {
     pub bases: Vec<Span>,
 }
 
-/// What the windows of `bases` need of `log`. Each circle of keys has its own window, so that a stolen key
-/// cannot shorten that of others.
-pub fn needed<'a>(log: &'a Log, bases: &[Span], now: Timestamp) -> Vec<Needed<'a>> {
-    let mut circles: BTreeMap<[u8; 16], Vec<Span>> = BTreeMap::new();
-    for base in bases.iter().filter(|base| base.system == log.system) {
-        circles.entry(base.circle).or_default().push(*base);
+/// The base backups of each job whose window counts, oldest first.
+///
+/// Each job has its own window, so that neither another job nor a stolen key can shorten it. A job that has
+/// stopped, or was renamed, keeps it until another job of its circle reaches back as far.
+fn windows(bases: &[Span], system: u64) -> Vec<Vec<Span>> {
+    let mut jobs: BTreeMap<_, Vec<Span>> = BTreeMap::new();
+    for base in bases.iter().filter(|base| base.system == system) {
+        jobs.entry((base.circle, base.job)).or_default().push(*base);
     }
+    let takes_over = |other: &[Span], own: &[Span]| {
+        let (Some(first), Some(newest), Some(last)) = (other.first(), other.last(), own.last()) else {
+            return false;
+        };
+        match (newest.window.filter(|_| newest.circle == last.circle), last.window) {
+            (Some(theirs), Some(window)) => {
+                let begin = newest.finished.minus(window);
+                theirs >= window && last.finished < begin && first.finished <= begin
+            }
+            // A job that asks for no window needs none of the log.
+            (theirs, _) => theirs.is_some(),
+        }
+    };
+    jobs.values().filter(|own| !jobs.values().any(|other| takes_over(other, own))).cloned().collect()
+}
+
+/// The snapshots among `snapshots` with a base backup from which a recovery within a window may start.
+pub fn starts<'a>(snapshots: impl IntoIterator<Item = &'a Snapshot>, now: Timestamp) -> BTreeSet<SnapshotId> {
+    let all = Base::all(snapshots);
+    let (spans, systems) = (spans(&all), all.iter().map(|base| base.system).collect::<BTreeSet<u64>>());
+    let jobs = systems.into_iter().flat_map(|system| windows(&spans, system));
+    let used = jobs.filter_map(|job| Some(in_use(job.iter().copied(), Some(begin(&job, now)?))));
+    let used: Vec<Span> = used.flatten().collect();
+    all.iter().filter(|base| used.contains(&base.span)).map(|base| base.snapshot.id).collect()
+}
+
+/// What the windows of `bases` need of `log`.
+pub fn needed<'a>(log: &'a Log, bases: &[Span], now: Timestamp) -> Vec<Needed<'a>> {
     let mut needed = Vec::new();
-    for bases in circles.values() {
+    for bases in &windows(bases, log.system) {
         let begin = begin(bases, now);
         let is_alive = |line: &&Line| {
             let is_own = |stored: &Stored| stored.file.timeline() == line.timeline;

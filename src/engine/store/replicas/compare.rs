@@ -11,11 +11,12 @@ use crate::base::limits;
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::replicas::Set;
 use crate::store::replicas::member::{Listing, Member};
 
 /// A replica holds a repository only if it has this object.
-const CONFIG: &str = "config";
+const CONFIG: &str = ObjectKind::Config.prefix();
 
 /// How much a comparison reads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +61,9 @@ pub struct Comparison {
     pub bytes: u64,
     pub is_deep: bool,
     pub replicas: Vec<Compared>,
+    /// Extra objects on which nothing depends.
+    #[serde(skip)]
+    pub optional: BTreeSet<String>,
 }
 
 impl Comparison {
@@ -68,14 +72,29 @@ impl Comparison {
         self.replicas.iter().flat_map(|one| &one.extra).cloned().collect()
     }
 
-    /// Reclassifies the extra objects that are known to be `needed` or `garbage`.
-    pub fn settle(&mut self, needed: &BTreeSet<String>, garbage: &BTreeSet<String>) {
+    /// Reclassifies the extra objects that are known to be `needed`, `garbage` or `optional`.
+    pub fn settle(
+        &mut self,
+        needed: &BTreeSet<String>,
+        garbage: &BTreeSet<String>,
+        optional: &BTreeSet<String>,
+    ) {
+        self.optional.clone_from(optional);
         for one in self.replicas.iter_mut().filter(|one| one.is_reachable) {
             let extra: BTreeSet<String> = one.extra.drain(..).collect();
             one.missing.extend(needed - &extra);
             one.garbage.extend(garbage & &extra);
             one.extra.extend(&(&extra - needed) - garbage);
         }
+    }
+
+    /// The extra objects of which nobody knows whether the other replicas have lost them.
+    pub fn unsettled(&self) -> BTreeSet<String> {
+        &self.extra() - &self.optional
+    }
+
+    pub fn is_settled(&self) -> bool {
+        self.unsettled().is_empty()
     }
 
     /// Whether every replica has the whole repository. Leftovers of deletions do no harm.
@@ -153,7 +172,7 @@ impl Set {
 
     /// Counts snapshots held by fewer required replicas than the write quorum.
     pub async fn count_thin_snapshots(&self) {
-        let census = self.census("snapshots/").await;
+        let census = self.census(ObjectKind::Snapshot.prefix()).await;
         let is_thin = |holders: &&Vec<(usize, u64)>| {
             holders.iter().filter(|(at, _)| self.members[*at].is_required()).count() < self.quorum()
         };
@@ -201,7 +220,7 @@ impl Set {
             }
         }
         if depth == Depth::Metadata {
-            live.retain(|key, _| !["packs/", "wal/"].iter().any(|data| key.as_str().starts_with(data)));
+            live.retain(|key, _| !key.kind().traits().is_bulk);
         }
         if depth != Depth::Listings {
             self.compare_contents(&live, &mut compared, monitor, interrupt).await;

@@ -18,6 +18,7 @@ use crate::base::limits;
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::Rank;
 use crate::store::replicas::Set;
 use crate::store::replicas::breaker::State;
 use crate::store::replicas::compare::{Standing, most_common};
@@ -166,7 +167,8 @@ impl Set {
                 return;
             }
             let rank = rank(&batch[0]);
-            if rank != Rank::Other && failed.is_some_and(|failed| failed < rank && failed != Rank::Other) {
+            if rank != Rank::Records && failed.is_some_and(|failed| failed < rank && failed != Rank::Records)
+            {
                 continue;
             }
             let mut copying = JoinSet::new();
@@ -331,22 +333,6 @@ fn is_damage(error: &StoreError) -> bool {
     }
 }
 
-/// The order of copying: an object comes after the objects that it refers to.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-enum Rank {
-    Pack,
-    Index,
-    Other,
-    Snapshot,
-    Config,
-}
-
 fn rank(key: &Key) -> Rank {
-    match key.as_str().split('/').next() {
-        Some("packs") => Rank::Pack,
-        Some("index") => Rank::Index,
-        Some("snapshots" | "gc") => Rank::Snapshot,
-        Some("config") => Rank::Config,
-        _ => Rank::Other,
-    }
+    key.kind().traits().rank
 }

@@ -15,11 +15,11 @@ use crate::base::limits;
 use crate::store::client::exactly;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
-use crate::store::replicas::Set;
+use crate::store::kind::ObjectKind;
 use crate::store::replicas::breaker::State;
 use crate::store::replicas::member::Member;
-use crate::store::replicas::policy;
 use crate::store::replicas::queue::Task;
+use crate::store::replicas::{Set, policy};
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
 /// The assumed size of an object whose size is unknown.
@@ -135,7 +135,7 @@ impl Set {
                 Some(Ok((_, Ok(found)))) => {
                     // Do not queue snapshot records here: they must not arrive before their packs. A missed
                     // write has already queued the record; otherwise `replica sync` copies it, packs first.
-                    let is_record = key.as_str().starts_with("snapshots/");
+                    let is_record = key.kind() == ObjectKind::Snapshot;
                     for at in reading.lacking.into_iter().filter(|_| !is_record) {
                         self.missed(&self.members[at], key, Task::Put);
                     }

@@ -9,6 +9,7 @@ use tokio::task::JoinSet;
 use crate::base::error_kind::chain;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::replicas::Set;
 use crate::store::replicas::gather::gather;
 use crate::store::replicas::queue::Task;
@@ -18,7 +19,8 @@ const GRACE: Duration = Duration::from_millis(500);
 
 impl Set {
     pub(super) async fn delete_everywhere(&self, key: &Key) -> Result<(), StoreError> {
-        let is_small_matter = key.as_str().starts_with("sessions/") || key.as_str().starts_with("keys/");
+        let is_slot = key.kind() == ObjectKind::Slot;
+        let is_small_matter = is_slot || key.kind() == ObjectKind::Session;
         if self.is_incomplete() && !is_small_matter {
             let why =
                 "too few replicas answered, so the deletion may be based on outdated information".to_owned();
@@ -38,7 +40,7 @@ impl Set {
             }
         }
         // Wait longer for key slots: a revoked slot can still be opened on any replica that keeps it.
-        let is_slot = key.as_str().starts_with("keys/");
+
         let grace = if is_slot { self.options.timing.read_limit } else { GRACE };
         gather(deletes, grace, |at, result| {
             late.remove(&at);
@@ -57,7 +59,7 @@ impl Set {
             failed.push((at, self.members[at].left_out()));
         }
         // Queue session deletes even without a quorum: an ended session would only hold up `prune`.
-        let is_final = key.as_str().starts_with("sessions/");
+        let is_final = key.kind() == ObjectKind::Session;
         if removed >= self.quorum() || is_final {
             failed.iter().for_each(|(at, _)| self.missed(&self.members[*at], key, Task::Delete));
         }

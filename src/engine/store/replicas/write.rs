@@ -17,6 +17,7 @@ use tokio::sync::mpsc;
 use crate::base::error_kind::chain;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::replicas::Set;
 use crate::store::replicas::member::{Member, is_answer};
 use crate::store::replicas::queue::Task;
@@ -208,7 +209,7 @@ impl Set {
             return Err(StoreError::AlreadyExists { location: self.location(), key: key.to_string() });
         }
         // Only roll back a new decision. One being rewritten was already in force and must stay.
-        if !replaces && key.as_str().starts_with("decisions/") {
+        if !replaces && key.kind() == ObjectKind::Decision {
             self.take_back(key, ended).await;
         }
         Err(self.not_enough(key, "write", new, puts.why))

@@ -12,6 +12,7 @@ use crate::base::hex::percent_decode;
 use crate::base::limits::META_PACK_DIGIT;
 use crate::store::archive::ArchiveClass;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::vault::{LockMode, LockPolicy};
 
 /// Every option with its purpose.
@@ -227,8 +228,10 @@ impl S3Options {
 
     /// The storage class for `key`, if not the default. Only data packs may get a cold one.
     pub fn class_of(&self, key: &Key) -> Option<&str> {
-        let is_content =
-            key.as_str().strip_prefix("packs/").is_some_and(|name| !name.starts_with(META_PACK_DIGIT));
+        let is_content = key
+            .as_str()
+            .strip_prefix(ObjectKind::Pack.prefix())
+            .is_some_and(|name| !name.starts_with(META_PACK_DIGIT));
         if is_content { &self.storage_class } else { &self.other_class }.as_deref()
     }
 

@@ -24,6 +24,7 @@ use crc_fast::CrcAlgorithm;
 
 use crate::store::error::StoreError;
 use crate::store::key::Key;
+use crate::store::kind::Locking;
 use crate::store::s3::archive::is_doubtful;
 use crate::store::s3::options::Checksum;
 use crate::store::s3::vault::{date_of, mode_of};
@@ -76,8 +77,15 @@ impl S3Store {
             let (location, key) = (self.location.clone(), key.to_string());
             return Err(StoreError::TooLarge { location, key, size, max: PUT_MAX_BYTES });
         }
-        let retention = self.retention_of(key);
-        let written = self.send(key, Upload { body, is_new, checksum: None, retention }).await;
+        let mut retention = self.retention_of(key);
+        let upload = |retention| Upload { body: body.clone(), is_new, checksum: None, retention };
+        let mut written = self.send(key, upload(retention)).await;
+        if matches!(written, Err(StoreError::Denied { .. }))
+            && retention.take_if(|_| key.kind().traits().locking == Locking::IfAllowed).is_some()
+        {
+            // The next renewal of locks reports it.
+            written = self.send(key, upload(None)).await;
+        }
         written.map_err(|error| self.explain_refusal(error, retention))?;
         self.note_granted(key, retention);
         if self.options.class_of(key).is_some_and(is_doubtful) {

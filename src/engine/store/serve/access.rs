@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use crate::base::role::Role;
 use crate::store::key::{Key, check_prefix};
+use crate::store::kind::ObjectKind;
 use crate::store::rights::{Act, Grant};
 use crate::store::serve::wire::{Op, Request};
 use crate::store::ssh::fault::Fault;
@@ -79,12 +80,25 @@ impl Access {
     /// every host from making that folder, and nothing would ever list or remove a file named like litter.
     fn well_placed(&self, key: Key) -> Result<Key, Fault> {
         let names: Vec<&str> = key.as_str().split('/').collect();
-        let fits = match names[0] {
-            "index" => names.len() == 2,
-            "packs" => names.len() == 3 && names[1].len() == 2,
-            "snapshots" | "sessions" | "hosts" => names.len() == 3,
-            "wal" => names.len() == 4 || names[1..] == ["probe"],
-            _ => names.len() <= DEPTH_MAX + 1,
+        let fits = match key.kind() {
+            ObjectKind::Segment => names.len() == 2,
+            ObjectKind::Pack => names.len() == 3 && names[1].len() == 2,
+            ObjectKind::Snapshot | ObjectKind::Session | ObjectKind::HostNote => names.len() == 3,
+            ObjectKind::Log => names.len() == 4 || names[1..] == ["probe"],
+            // A writer may create none of these.
+            ObjectKind::Config
+            | ObjectKind::Generation
+            | ObjectKind::Slot
+            | ObjectKind::Epoch
+            | ObjectKind::Decision
+            | ObjectKind::Evidence
+            | ObjectKind::Runbook
+            | ObjectKind::Probe
+            | ObjectKind::Aside
+            | ObjectKind::Parity
+            | ObjectKind::Barrier
+            | ObjectKind::EarlyClaim
+            | ObjectKind::Foreign => names.len() <= DEPTH_MAX + 1,
         };
         let is_writer =
             self.roles.as_ref().is_some_and(|roles| roles.iter().all(|role| *role == Role::Writer));

@@ -12,6 +12,7 @@ use bytes::Bytes;
 
 use crate::store::directory::DirectoryStore;
 use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
 use crate::store::rights::Act;
 use crate::store::serve::access::{Access, Job};
 use crate::store::serve::quota::Quota;
@@ -93,7 +94,7 @@ impl Service {
             let why = format!("this key is for {} and no other directory", self.directory.display());
             return Err(Fault::Invalid { why });
         }
-        if hello.create && self.access.allows(Act::Create, "config") {
+        if hello.create && self.access.allows(Act::Create, ObjectKind::Config.prefix()) {
             Ok(DirectoryStore::create(&self.directory)?)
         } else {
             Ok(DirectoryStore::open(&self.directory)?)

@@ -96,7 +96,23 @@ impl Sftp {
     /// The entries of a folder; none if there is no such folder.
     pub async fn entries(&self, folder: &str) -> Result<Vec<File>, Fault> {
         match self.read_folder(folder).await {
+            // A link that leads nowhere is no empty folder.
+            Err(Fault::NotFound) if !folder.is_empty() => {
+                match if_possible(self.raw.lstat(self.path(folder)).await)? {
+                    Some(found) if found.attrs.file_type().is_symlink() => Err(link(folder)),
+                    _ => Ok(Vec::new()),
+                }
+            }
             Err(Fault::NotFound) => Ok(Vec::new()),
+            // OpenSSH leaves out the entries that it cannot examine, so a folder without its x bit looks empty.
+            Ok(entries) if entries.is_empty() => {
+                match self.raw.lstat(format!("{}/.", self.path(folder))).await {
+                    Err(error) if status_of(&error) == Some(StatusCode::PermissionDenied) => {
+                        Err(Fault::Denied { why: format!("the directory {folder} cannot be entered") })
+                    }
+                    _ => Ok(entries),
+                }
+            }
             // Servers differ in what they answer for a file.
             Err(fault @ Fault::Failed { .. }) => {
                 let found = if_possible(self.raw.lstat(self.path(folder)).await)?;
@@ -138,6 +154,10 @@ impl Sftp {
     }
 }
 
+fn link(key: &str) -> Fault {
+    Fault::link(key.trim_end_matches('/'))
+}
+
 /// Only regular files are objects.
 fn meta(key: &Key, attributes: &FileAttributes) -> Result<ObjectMeta, Fault> {
     let has_kind = attributes.permissions.is_some_and(|mode| mode & KIND_BITS != 0);
@@ -174,6 +194,16 @@ pub async fn list(sftp: Arc<Sftp>, prefix: &str) -> Result<Vec<ObjectMeta>, Faul
                     pending.push(format!("{key}/"));
                 }
                 Err(fault @ Fault::Invalid { .. }) => return Err(fault),
+                // As in a local directory.
+                Err(Fault::NotAFile) if key.is_in_repository() && !key.is_litter() => {
+                    let target = if_possible(sftp.raw.stat(sftp.path(key.as_str())).await)?;
+                    if attrs.file_type().is_symlink()
+                        && !target.is_some_and(|it| it.attrs.file_type().is_file())
+                    {
+                        return Err(link(key.as_str()));
+                    }
+                    found.push(ObjectMeta { key, size: 0, modified: None });
+                }
                 _ => {}
             }
         }

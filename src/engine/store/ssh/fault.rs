@@ -9,6 +9,7 @@ use rustix::io::Errno;
 use serde::{Deserialize, Serialize};
 
 use crate::base::error_kind::chain;
+use crate::store::error::LINK;
 use crate::store::error::StoreError;
 use crate::sys::error::is_harmless;
 
@@ -70,6 +71,11 @@ pub enum Fault {
 }
 
 impl Fault {
+    /// A listing has met the link `key`. Clients of every release show this text.
+    pub fn link(key: &str) -> Self {
+        Fault::Failed { why: format!("{key}: {LINK}"), is_transient: false }
+    }
+
     pub fn lost(why: impl Into<String>) -> Self {
         Fault::Lost { why: why.into(), received: Bytes::new(), announced_bytes: 0 }
     }
@@ -135,6 +141,7 @@ impl From<StoreError> for Fault {
             StoreError::Denied { .. } => Fault::Denied { why: "its account lacks the permission".into() },
             StoreError::ReadOnly { .. } => Fault::ReadOnly,
             StoreError::Full { .. } => Fault::Full,
+            StoreError::Refused { ref key, why: LINK, .. } => Fault::link(key),
             StoreError::Refused { .. } => Fault::NotAFile,
             StoreError::NoStore { .. } => Fault::NoStore,
             StoreError::InvalidKey { .. } => Fault::Invalid { why: error.to_string() },

@@ -13,6 +13,7 @@ mod build;
 mod cuts;
 pub mod files;
 mod layout;
+pub mod linked;
 pub mod listing;
 mod node;
 mod resume;

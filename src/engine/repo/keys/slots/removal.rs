@@ -55,7 +55,7 @@ pub(super) fn decode(root: &PublicKey, id: RepositoryId, slot: &str, body: &[u8]
 }
 
 /// Maps each removed slot that still has objects in `listed` to the names of those objects.
-pub(in crate::repo) fn remains<'a>(
+pub fn remains<'a>(
     client: &Client,
     listed: impl Iterator<Item = &'a str> + Clone,
 ) -> BTreeMap<String, BTreeSet<String>> {

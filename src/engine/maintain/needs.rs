@@ -1,0 +1,285 @@
+//! Whether an object is needed: the one answer for objects of every kind that are out of sight.
+//!
+//! Too few replicas may have an object, or a bucket may hide it behind a marker. Listings cannot tell whether
+//! it was lost or deleted on purpose, so this goes by what is kept (`repo::census::kept`) and by the trees.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::ids::{PackName, SegmentName, SnapshotId};
+use crate::base::monitor::{Interrupt, Silent};
+use crate::base::time::Clock as _;
+use crate::index::segment::{segment_key, segment_name};
+use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect::mark::{Choice, mark};
+use crate::pack::reader::{pack_key, pack_name};
+use crate::repo::census::clearance::Clearance;
+use crate::repo::census::kept::{Kept, Need};
+use crate::repo::census::take;
+use crate::repo::hosts::members::Notes;
+use crate::repo::keys::slots::removal;
+use crate::repo::keys::{rotate, slots};
+use crate::repo::objects::spare;
+use crate::repo::open::Repository;
+use crate::repo::read::verified;
+use crate::repo::snapshot::Snapshot;
+use crate::repo::validity::epoch::{self, Epoch};
+use crate::repo::validity::epoch_store;
+use crate::repo::validity::forget::{self, Decision, DecisionKind};
+use crate::repo::wal::log::Log;
+use crate::repo::wal::name::Stored;
+use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
+use crate::sys::clock::SystemClock;
+
+/// The verdicts on some objects.
+#[derive(Clone, Debug, Default)]
+pub struct Needs {
+    by_key: BTreeMap<String, Need>,
+    /// What deleting the garbage takes; `None` while a snapshot is lost or unreadable.
+    pub clearance: Option<Clearance>,
+}
+
+impl Needs {
+    /// The verdicts that take no key.
+    pub fn without_key(keys: &BTreeSet<String>) -> Self {
+        Self { by_key: keys.iter().map(|key| (key.clone(), by_name(key))).collect(), clearance: None }
+    }
+
+    pub fn of(&self, key: &str) -> Need {
+        self.by_key.get(key).copied().unwrap_or(Need::Unknown)
+    }
+
+    /// The keys with this verdict.
+    pub fn with(&self, wanted: Need) -> BTreeSet<String> {
+        self.by_key.iter().filter(|(_, need)| **need == wanted).map(|(key, _)| key.clone()).collect()
+    }
+}
+
+/// What a key's name alone says.
+fn by_name(key: &str) -> Need {
+    match ObjectKind::of(key) {
+        ObjectKind::Evidence if verified::is_list(key) => Need::Optional,
+        // Lifeboat deletes none of these.
+        ObjectKind::Config
+        | ObjectKind::Generation
+        | ObjectKind::Evidence
+        | ObjectKind::Runbook
+        | ObjectKind::Barrier => Need::Needed,
+        ObjectKind::Session | ObjectKind::Probe | ObjectKind::EarlyClaim => Need::Garbage,
+        ObjectKind::Aside | ObjectKind::Parity | ObjectKind::Foreign => Need::Optional,
+        ObjectKind::Slot
+        | ObjectKind::Pack
+        | ObjectKind::Segment
+        | ObjectKind::Snapshot
+        | ObjectKind::Epoch
+        | ObjectKind::Decision
+        | ObjectKind::HostNote
+        | ObjectKind::Log => Need::Unknown,
+    }
+}
+
+/// False if no state of the repository can make the object `key` needed.
+pub fn may_matter(key: &str) -> bool {
+    matches!(by_name(key), Need::Needed | Need::Unknown)
+}
+
+/// Whether the garbage `key` can be deleted without a collection.
+pub fn goes_at_once(key: &str) -> bool {
+    match ObjectKind::of(key) {
+        ObjectKind::Snapshot | ObjectKind::Decision | ObjectKind::HostNote | ObjectKind::Log => true,
+        // A command that is running may be storing or removing them right now.
+        ObjectKind::Pack
+        | ObjectKind::Segment
+        | ObjectKind::Session
+        | ObjectKind::Epoch
+        | ObjectKind::Slot
+        | ObjectKind::Probe
+        | ObjectKind::EarlyClaim => false,
+        // These are never garbage.
+        ObjectKind::Config
+        | ObjectKind::Generation
+        | ObjectKind::Evidence
+        | ObjectKind::Runbook
+        | ObjectKind::Aside
+        | ObjectKind::Parity
+        | ObjectKind::Barrier
+        | ObjectKind::Foreign => false,
+    }
+}
+
+/// Judges `keys` by the repository as it is now. Needs a maintainer's key.
+pub fn judge_now(
+    repository: &Repository,
+    keys: &BTreeSet<String>,
+    interrupt: &Interrupt,
+) -> Result<Needs, CollectError> {
+    judge(repository, &Kept::of(&take::now(repository)?, SystemClock.now()), keys, None, interrupt)
+}
+
+/// Judges `keys`, which `repository` has to show. `merged` has the segments that others have replaced, if the
+/// caller has read them all. Reads every tree if there are packs or segments among the keys.
+pub fn judge(
+    repository: &Repository,
+    kept: &Kept,
+    keys: &BTreeSet<String>,
+    merged: Option<&HashSet<SegmentName>>,
+    interrupt: &Interrupt,
+) -> Result<Needs, CollectError> {
+    let mut needs = Needs { clearance: kept.clearance.clone(), ..Needs::without_key(keys) };
+    let mut kinds: BTreeMap<ObjectKind, Vec<&str>> = BTreeMap::new();
+    keys.iter().for_each(|key| kinds.entry(ObjectKind::of(key)).or_default().push(key));
+    let mut contents = None;
+    for (kind, own) in kinds {
+        let verdicts: Vec<Need> = match kind {
+            ObjectKind::Snapshot => own.iter().map(|key| kept.of_record(key)).collect(),
+            ObjectKind::Pack | ObjectKind::Segment => {
+                let contents = match &contents {
+                    Some(contents) => contents,
+                    None => contents.insert(of_contents(repository, kept, keys, merged, interrupt)?),
+                };
+                own.iter().map(|key| contents.get(*key).copied().unwrap_or(Need::Optional)).collect()
+            }
+            ObjectKind::Log => of_log(repository, kept, &own)?,
+            ObjectKind::Epoch => own.iter().map(|key| of_epoch(key, &kept.visibility.epoch)).collect(),
+            ObjectKind::Decision => of_decisions(kept, &own),
+            ObjectKind::HostNote => of_notes(repository, kept, &own)?,
+            ObjectKind::Slot => of_slots(repository, keys, &own)?,
+            ObjectKind::Config
+            | ObjectKind::Generation
+            | ObjectKind::Session
+            | ObjectKind::Evidence
+            | ObjectKind::Runbook
+            | ObjectKind::Probe
+            | ObjectKind::Aside
+            | ObjectKind::Parity
+            | ObjectKind::Barrier
+            | ObjectKind::EarlyClaim
+            | ObjectKind::Foreign => continue,
+        };
+        needs.by_key.extend(own.into_iter().map(str::to_owned).zip(verdicts));
+    }
+    if epoch_store::is_undecided(repository.client(), &kept.visibility.epoch) {
+        let garbage =
+            needs.by_key.iter_mut().filter(|(key, need)| **need == Need::Garbage && may_matter(key));
+        garbage.for_each(|(_, need)| *need = Need::Unknown);
+    }
+    Ok(needs)
+}
+
+fn needed_or_garbage(is_needed: bool) -> Need {
+    if is_needed { Need::Needed } else { Need::Garbage }
+}
+
+fn of_log(repository: &Repository, kept: &Kept, keys: &[&str]) -> Result<Vec<Need>, CollectError> {
+    let expired = kept.expired_log(Log::all(repository)?);
+    let expired: HashSet<&str> = expired.iter().map(|meta| meta.key.as_str()).collect();
+    let is_file = |key: &str| Key::new(key).is_ok_and(|key| Stored::parse(&key).is_some());
+    let need =
+        |key: &&str| if is_file(key) { needed_or_garbage(!expired.contains(key)) } else { Need::Optional };
+    Ok(keys.iter().map(need).collect())
+}
+
+fn of_epoch(key: &str, newest: &Epoch) -> Need {
+    let key = spare::original_of(key).unwrap_or(key);
+    let is_record = epoch::parse_record_key(key).is_some_and(|number| number <= newest.number);
+    if epoch_store::is_spent(key, newest) {
+        Need::Garbage
+    } else if is_record || newest.lists().any(|list| list.key() == key) {
+        Need::Needed
+    } else {
+        // A collector may be writing it.
+        Need::Optional
+    }
+}
+
+fn of_decisions(kept: &Kept, keys: &[&str]) -> Vec<Need> {
+    let spent: HashSet<SnapshotId> = kept.spent_decisions().iter().map(|one| one.name).collect();
+    let all = kept.visibility.decisions.all.iter();
+    let by_key: HashMap<String, &Decision> = all.map(|one| (forget::name_of(&one.name), one)).collect();
+    let need = |key: &&str| match by_key.get(spare::original_of(key).unwrap_or(key)) {
+        // A replica that is away may have a protected snapshot, or a decision that an undo must still cancel.
+        Some(one) if spent.contains(&one.name) && one.kind == DecisionKind::Forget => Need::Garbage,
+        // Readers go by a decision that any replica has, so all replicas need it.
+        Some(_) => Need::Needed,
+        None => Need::Optional,
+    };
+    keys.iter().map(need).collect()
+}
+
+fn of_notes(repository: &Repository, kept: &Kept, keys: &[&str]) -> Result<Vec<Need>, CollectError> {
+    let spent = Notes::read(repository)?.spent(&kept.visibility.epoch.revoked);
+    let spent: HashSet<&str> = spent.iter().map(Key::as_str).collect();
+    Ok(keys.iter().map(|key| needed_or_garbage(!spent.contains(key))).collect())
+}
+
+/// A slot that is out of sight, with no record of its removal, may have been deleted by hand to remove it.
+fn of_slots(
+    repository: &Repository,
+    hidden: &BTreeSet<String>,
+    keys: &[&str],
+) -> Result<Vec<Need>, CollectError> {
+    let listed = repository.client().list(ObjectKind::Slot.prefix())?;
+    let all = || listed.iter().map(|meta| meta.key.as_str());
+    let removed: BTreeSet<String> =
+        removal::remains(repository.client(), all()).into_values().flatten().collect();
+    let in_sight: HashSet<&str> = all().filter(|key| !hidden.contains(*key)).collect();
+    let need = |key: &&str| match spare::original_of(key).unwrap_or(key) {
+        key if removed.contains(key) || rotate::is_outdated(key, repository.config().current()) => {
+            Need::Garbage
+        }
+        key if key.ends_with(removal::SUFFIX) || !slots::is_removed(key, &in_sight) => Need::Needed,
+        _ => Need::Unknown,
+    };
+    Ok(keys.iter().map(need).collect())
+}
+
+/// The verdicts on the packs and segments among `keys`.
+fn of_contents(
+    repository: &Repository,
+    kept: &Kept,
+    keys: &BTreeSet<String>,
+    merged: Option<&HashSet<SegmentName>>,
+    interrupt: &Interrupt,
+) -> Result<BTreeMap<String, Need>, CollectError> {
+    let survey = repository.clone().survey_all()?;
+    let packs: HashSet<PackName> = keys.iter().filter_map(|key| pack_name(key)).collect();
+    let revoked = kept.visibility.epoch.revoked.iter().map(|key| key.0).collect();
+    // Of a chunk's places, those in sight come first.
+    let choice = Choice { condemned: &packs, doomed: &HashSet::new(), revoked, earlier: None };
+    let snapshots: Vec<Snapshot> = kept.snapshots().cloned().collect();
+    let (needed, rest): (HashSet<PackName>, _) = match mark(&survey, &snapshots, &choice, &Silent, interrupt)
+    {
+        Ok(marked) if kept.is_complete() => (marked.needed.into_keys().collect(), Need::Garbage),
+        Ok(marked) => (marked.needed.into_keys().collect(), Need::Unknown),
+        Err(error) if error.kind() == ErrorKind::Damage => (HashSet::new(), Need::Unknown),
+        Err(error) => return Err(error),
+    };
+    let need = |is_needed: bool| if is_needed { Need::Needed } else { rest };
+    let mut found: BTreeMap<String, Need> =
+        packs.iter().map(|pack| (pack_key(pack), need(needed.contains(pack)))).collect();
+
+    let index = survey.indexed.index();
+    let hidden: HashSet<SegmentName> = keys.iter().filter_map(|key| segment_name(key)).collect();
+    let in_sight = &index.segments() - &hidden;
+    let undescribed = &needed - &index.described_in(&in_sight);
+    // What is in sight may lie. A segment that nothing has replaced goes only for a restorer's word.
+    let (unvouched, unmerged) = match merged {
+        Some(merged) => (&needed - &index.vouched(), &hidden - merged),
+        None => (HashSet::new(), hidden.clone()),
+    };
+    let left = &undescribed - &index.described_in(&unmerged);
+    for name in &hidden {
+        let own = index.described_in(&[*name].into());
+        let is_needed = if unmerged.contains(name) {
+            // Until the first collection, each snapshot is held to all segments of its session.
+            kept.visibility.epoch.settled == 0
+                || !own.is_disjoint(&undescribed)
+                || !own.is_disjoint(&unvouched)
+        } else {
+            !own.is_disjoint(&left)
+        };
+        found.insert(segment_key(name), need(is_needed));
+    }
+    Ok(found)
+}

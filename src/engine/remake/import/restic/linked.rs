@@ -1,0 +1,109 @@
+//! A directory that is read with its links followed, as restic reads its repositories.
+//!
+//! People move `data`, or some of its folders, to another disk and link them back. Lifeboat's own stores
+//! follow no link. Here it is safe, because nothing is written, and every byte is authenticated.
+
+use std::fs::{self, File};
+use std::io;
+use std::ops::Range;
+use std::os::unix::fs::FileExt as _;
+use std::path::PathBuf;
+
+use bytes::Bytes;
+
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::store::{BlockingStore, ObjectMeta};
+
+#[derive(Clone, Debug)]
+pub struct LinkedDirectory(PathBuf);
+
+impl LinkedDirectory {
+    pub fn new(root: PathBuf) -> Self {
+        Self(root)
+    }
+
+    fn error(&self, key: &str, action: &'static str, source: io::Error) -> StoreError {
+        StoreError::from_io(&self.location_now(), key, action, source)
+    }
+
+    fn refuse(&self, key: &Key) -> Result<(), StoreError> {
+        Err(StoreError::ReadOnly { location: self.location_now(), key: key.to_string() })
+    }
+}
+
+impl BlockingStore for LinkedDirectory {
+    fn location_now(&self) -> String {
+        self.0.to_string_lossy().into_owned()
+    }
+
+    fn create_now(&self, key: &Key, _: &Bytes) -> Result<(), StoreError> {
+        self.refuse(key)
+    }
+
+    fn put_now(&self, key: &Key, _: &Bytes) -> Result<(), StoreError> {
+        self.refuse(key)
+    }
+
+    fn delete_now(&self, key: &Key) -> Result<(), StoreError> {
+        self.refuse(key)
+    }
+
+    fn get_now(&self, key: &Key, max: u64) -> Result<Bytes, StoreError> {
+        match self.stat_now(key)?.size {
+            size if size > max => {
+                Err(StoreError::TooLarge { location: self.location_now(), key: key.to_string(), size, max })
+            }
+            size => self.get_range_now(key, 0..size),
+        }
+    }
+
+    fn get_range_now(&self, key: &Key, range: Range<u64>) -> Result<Bytes, StoreError> {
+        let size = self.stat_now(key)?.size;
+        if range.start > range.end || range.end > size {
+            return Err(StoreError::ShortRead {
+                location: self.location_now(),
+                key: key.to_string(),
+                range,
+                size,
+            });
+        }
+        let mut body = vec![0; (range.end - range.start) as usize];
+        let read =
+            File::open(self.0.join(key.as_str())).and_then(|file| file.read_exact_at(&mut body, range.start));
+        read.map(|()| body.into()).map_err(|error| self.error(key.as_str(), "read", error))
+    }
+
+    fn stat_now(&self, key: &Key) -> Result<ObjectMeta, StoreError> {
+        match fs::metadata(self.0.join(key.as_str())) {
+            Ok(found) if found.is_file() => {
+                Ok(ObjectMeta { key: key.clone(), size: found.len(), modified: None })
+            }
+            Err(error) if error.kind() != io::ErrorKind::NotADirectory => {
+                Err(self.error(key.as_str(), "read", error))
+            }
+            _ => Err(StoreError::NotFound { location: self.location_now(), key: key.to_string() }),
+        }
+    }
+
+    /// Lists one folder only: those that an import lists have no others below them.
+    fn list_now(&self, prefix: &str) -> Result<Vec<ObjectMeta>, StoreError> {
+        let folder = self.0.join(prefix.trim_end_matches('/'));
+        let entries = match fs::read_dir(&folder) {
+            Ok(entries) => entries,
+            Err(error) if error.kind() == io::ErrorKind::NotFound && !folder.is_symlink() => {
+                return Ok(Vec::new());
+            }
+            Err(error) => return Err(self.error(prefix, "list", error)),
+        };
+        let mut found = Vec::new();
+        for entry in entries {
+            let name = entry.map_err(|error| self.error(prefix, "list", error))?.file_name();
+            let Ok(key) = Key::new(format!("{prefix}{}", name.to_string_lossy())) else { continue };
+            // A link that leads nowhere is listed, so that its reader names it.
+            found.push(self.stat_now(&key).unwrap_or(ObjectMeta { key, size: 0, modified: None }));
+        }
+        found.sort_unstable_by(|one, other| one.key.cmp(&other.key));
+        Ok(found)
+    }
+}

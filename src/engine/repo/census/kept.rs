@@ -1,0 +1,168 @@
+//! What must be kept, as one value: the snapshots, each job's log, and the records that say so.
+//!
+//! `prune`, locks, the sweep of old versions, replicas and `recover` all go by it. It is a pure function of a
+//! census. The packs of these snapshots are found by `maintain::needs`, which has to read their trees.
+
+use std::collections::{BTreeMap, HashSet};
+use std::time::Duration;
+
+use crate::base::ids::SnapshotId;
+use crate::base::time::Timestamp;
+use crate::repo::census::clearance::{Clearance, Revoked};
+use crate::repo::census::{Census, Standing};
+use crate::repo::snapshot::choose::series;
+use crate::repo::snapshot::{Snapshot, parse_key, snapshot_key, twins};
+use crate::repo::validity::forget::Decision;
+use crate::repo::validity::visible::Visibility;
+use crate::repo::wal::base::Span;
+use crate::repo::wal::log::Log;
+use crate::repo::wal::window;
+use crate::store::ObjectMeta;
+
+/// What becomes of one object.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Need {
+    Needed,
+    /// Nothing depends on it, although no rule has given it up.
+    Optional,
+    /// It was given up on purpose, or has served its turn.
+    Garbage,
+    /// The evidence does not tell. It stays, and nobody may call the matter settled.
+    Unknown,
+}
+
+#[derive(Clone, Debug)]
+pub struct Kept {
+    /// The snapshots that readers see, oldest first.
+    pub shown: Vec<Snapshot>,
+    /// Hidden ones that `undelete` can still bring back.
+    pub returnable: Vec<Snapshot>,
+    pub visibility: Visibility,
+    /// `None` while a snapshot is lost or unreadable: it could need anything.
+    pub clearance: Option<Clearance>,
+    pub now: Timestamp,
+    /// By key, for each stored record of a snapshot.
+    records: BTreeMap<String, Need>,
+    /// The snapshots whose decisions still matter.
+    decided: HashSet<SnapshotId>,
+}
+
+impl Kept {
+    pub fn of(census: &Census, now: Timestamp) -> Self {
+        let (visibility, clearance) = (census.visibility().clone(), census.clearance(Revoked::Keep).ok());
+        let (mut shown, mut returnable) = (Vec::new(), Vec::new());
+        let (mut records, mut decided) = (BTreeMap::new(), HashSet::new());
+        for (entry, standing) in census.stored() {
+            let key = snapshot_key(&entry.host, &entry.id);
+            let is_needed = match (standing, &entry.snapshot) {
+                (Standing::There, snapshot) => {
+                    shown.extend(snapshot.as_ref().ok().cloned());
+                    true
+                }
+                (Standing::Forgotten | Standing::Revoked, Ok(snapshot)) => {
+                    returnable.push(snapshot.clone());
+                    true
+                }
+                (Standing::Forgotten, Err(_)) => visibility.ledger.contains(&entry.id),
+                (Standing::Revoked | Standing::Unreadable | Standing::Lost, _) => true,
+                (Standing::Void, _) => false,
+            };
+            let may_go = clearance.as_ref().is_some_and(|clearance| clearance.allows(&key));
+            let need = match (is_needed, may_go) {
+                (true, _) => Need::Needed,
+                (false, true) => Need::Garbage,
+                (false, false) => Need::Unknown,
+            };
+            if need != Need::Garbage && standing != Standing::Void {
+                decided.insert(entry.id);
+            }
+            records.insert(key, need);
+        }
+        Self { shown, returnable, visibility, clearance, now, records, decided }
+    }
+
+    /// What will be kept once the snapshots `forgotten` are, and a collection has ended.
+    pub fn after_forgetting(&mut self, forgotten: &[SnapshotId]) {
+        self.shown.retain(|one| !forgotten.contains(&one.id));
+        self.returnable.clear();
+    }
+
+    /// What will be kept once `snapshots` count again.
+    pub fn after_reviving(&mut self, snapshots: &[Snapshot]) {
+        let ids: HashSet<SnapshotId> = snapshots.iter().map(|one| one.id).collect();
+        self.returnable.retain(|one| !ids.contains(&one.id));
+        self.shown.retain(|one| !ids.contains(&one.id));
+        self.shown.extend_from_slice(snapshots);
+        self.shown.sort_by_key(|one| (one.time, one.sequence, one.id));
+        for (key, need) in &mut self.records {
+            if parse_key(key).is_some_and(|(_, id)| ids.contains(&id)) {
+                *need = Need::Needed;
+            }
+        }
+        self.decided.extend(ids);
+    }
+
+    /// Whether all that these snapshots do not need is garbage. Without any record, all may be lost.
+    pub fn is_complete(&self) -> bool {
+        self.clearance.is_some() && !(self.records.is_empty() && self.visibility.ledger.is_empty())
+    }
+
+    /// The snapshots whose data has to stay.
+    pub fn snapshots(&self) -> impl Iterator<Item = &Snapshot> {
+        self.shown.iter().chain(&self.returnable)
+    }
+
+    /// The need for the record of a snapshot.
+    pub fn of_record(&self, key: &str) -> Need {
+        self.records.get(key).copied().unwrap_or(Need::Unknown)
+    }
+
+    /// The decisions that say nothing any more.
+    pub fn spent_decisions(&self) -> Vec<&Decision> {
+        self.visibility.decisions.spent(&self.decided)
+    }
+
+    /// The files of `logs` that no window of recovery needs.
+    pub fn expired_log(&self, logs: Vec<Log>) -> Vec<ObjectMeta> {
+        let (shown, all) = (Span::all(&self.shown), Span::all(self.snapshots()));
+        let mut found = Vec::new();
+        for log in logs.into_iter().filter(|_| self.clearance.is_some()).map(|log| log.with_lines_of(&all)) {
+            // A forgotten backup may keep more of the log, and must never keep less.
+            let also: HashSet<_> =
+                window::expired(&log, &all, self.now).into_iter().map(|(one, _)| &one.key).collect();
+            let expired = window::expired(&log, &shown, self.now).into_iter();
+            found.extend(expired.filter(|(one, _)| also.contains(&one.key)).map(|(_, meta)| meta.clone()));
+        }
+        found
+    }
+
+    /// The snapshots whose locks are renewed, oldest first: those younger than `young`, and however old they
+    /// are, the protected ones, the base backups of each window of recovery, and the last good ones of each job.
+    pub fn to_lock(&self, young: Duration) -> Vec<Snapshot> {
+        let mut all = self.shown.clone();
+        twins::distinguish(all.iter_mut());
+        let mut chosen: HashSet<SnapshotId> =
+            self.visibility.decisions.protected(self.now).into_keys().collect();
+        chosen.extend(window::starts(&all, self.now));
+        let mut jobs: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
+        all.iter().for_each(|one| jobs.entry(series(one)).or_default().push(one));
+        chosen.extend(jobs.values().flat_map(|own| last_good(own, self.now)));
+        let begin = self.now.minus(young);
+        all.retain(|one| one.time >= begin || chosen.contains(&one.id));
+        all
+    }
+}
+
+/// Of one job's snapshots, oldest first, those that stay locked even if nobody notices that it has stopped,
+/// fails, has a wrong clock, or saves what an intruder has encrypted.
+fn last_good(own: &[&Snapshot], now: Timestamp) -> Vec<SnapshotId> {
+    let is_marked = |one: &Snapshot| one.statistics.suspicion.is_some();
+    let before_mark = own.windows(2).rfind(|pair| is_marked(pair[1]) && !is_marked(pair[0]));
+    let chosen = [
+        own.iter().rfind(|one| one.time <= now),
+        own.iter().max_by_key(|one| one.sequence),
+        own.iter().rfind(|one| one.faults == 0 && one.missing.is_empty()),
+        before_mark.map(|pair| &pair[0]),
+    ];
+    chosen.into_iter().flatten().map(|one| one.id).collect()
+}

@@ -1,0 +1,182 @@
+//! A second witness for the snapshots that no listing shows and no collection has seen: their segments.
+//!
+//! A listing can be short without an error, and nothing else refers to a host's newest snapshot. But a session
+//! marks its last segment before it commits. If the snapshot of such a session is not listed, something has to
+//! explain that: a decision, or a record of the session, which an unfinished or failed one leaves.
+//!
+//! Earlier releases mark nothing. Their segments count as witnesses only for a host that has no snapshot at all.
+
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use crate::base::ids::SnapshotId;
+use crate::base::limits;
+use crate::base::role::Role;
+use crate::base::time::Timestamp;
+use crate::crypto::sign::PublicKey;
+use crate::index::segment::{self, Segment, decode_segment};
+use crate::repo::census::loss::Trace;
+use crate::repo::census::records::Records;
+use crate::repo::keys::certificate::Certificate;
+use crate::repo::keys::publisher::verify_segment;
+use crate::repo::layout::host_for_key;
+use crate::repo::open::Repository;
+use crate::repo::open::cache::{cache, cached};
+use crate::repo::snapshot::Listed;
+use crate::repo::snapshot::session;
+use crate::repo::validity::epoch_store;
+use crate::store::ObjectMeta;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
+use crate::store::refetch::{Unread, get_verified};
+use crate::sys::parallel;
+
+/// The cache file with the headers: a segment never changes.
+const FILE: &str = "segment-headers";
+/// Larger segments are read one by one, so that memory stays bounded.
+const SMALL_BYTES: u64 = 1 << 20;
+const READERS: usize = 16;
+
+/// A session that may have made a snapshot.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Sign {
+    pub session: SnapshotId,
+    /// As in keys.
+    pub host: String,
+    /// The epoch of a session that has marked its last segment; `None` for one of an earlier release.
+    pub epoch: Option<u64>,
+    pub signer: PublicKey,
+    pub is_writer: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Witnesses {
+    pub signs: Vec<Sign>,
+    /// The sessions that have not ended or have failed, each with the key of the record that says so.
+    pub explained: HashMap<SnapshotId, String>,
+    /// The hosts that have a note.
+    pub stated: HashSet<String>,
+    /// When the last collection began to list the snapshots for its ledger; read only if it matters.
+    pub listed_at: Option<Timestamp>,
+}
+
+impl Witnesses {
+    /// Reads the signs in the index. Call before listing the snapshots.
+    pub(super) fn read(repository: &Repository) -> Result<Self, StoreError> {
+        let listed = repository.client().list(ObjectKind::Segment.prefix())?;
+        let mut known: BTreeMap<String, Option<Sign>> = cached(repository, FILE);
+        let (before, stored) =
+            (known.len(), listed.iter().map(|meta| meta.key.as_str()).collect::<HashSet<_>>());
+        known.retain(|key, _| stored.contains(key.as_str()));
+        let is_new = |meta: &&ObjectMeta| {
+            segment::segment_name(meta.key.as_str()).is_some() && !known.contains_key(meta.key.as_str())
+        };
+        let (small, large): (Vec<_>, Vec<_>) =
+            listed.iter().filter(is_new).partition(|meta| meta.size <= SMALL_BYTES);
+        let is_changed = known.len() != before || !small.is_empty() || !large.is_empty();
+        for (threads, metas) in [(repository.client().at_once(READERS), small), (1, large)] {
+            let read = parallel::try_map(threads, &metas, |meta| read_sign(repository, &meta.key))?;
+            known.extend(
+                metas.iter().zip(read).filter_map(|(meta, sign)| Some((meta.key.to_string(), sign?))),
+            );
+        }
+        if is_changed {
+            cache(repository, FILE, &known);
+        }
+        Ok(Self { signs: known.into_values().flatten().collect(), ..Self::default() })
+    }
+
+    /// Reads what may explain the signs and the void records that `listed` leaves open.
+    pub(super) fn explain(
+        &mut self,
+        repository: &Repository,
+        records: &Records,
+        listed: &[Listed],
+    ) -> Result<(), StoreError> {
+        let (client, keyring) = (repository.client(), repository.keyring());
+        let has_unseen = listed.iter().any(|entry| records.is_unseen_void(entry));
+        if has_unseen && let Some(heads) = records.visibility.epoch.heads {
+            self.listed_at = epoch_store::time_of(client, keyring, heads.number.saturating_sub(1));
+        }
+        let open = self.open(records, listed);
+        if open.iter().any(|sign| sign.epoch.is_none() && !sign.is_writer) {
+            let notes = client.list(ObjectKind::HostNote.prefix())?;
+            let hosts = notes.iter().filter_map(|meta| meta.key.as_str().split('/').nth(1));
+            self.stated = hosts.map(str::to_owned).collect();
+        }
+        if has_unseen || !self.open(records, listed).is_empty() {
+            self.explained = session::unfinished(client, keyring)?;
+        }
+        Ok(())
+    }
+
+    /// The signs of sessions whose snapshot is not listed, was not given up, and has not been judged before.
+    pub(super) fn open(&self, records: &Records, listed: &[Listed]) -> Vec<&Sign> {
+        let (epoch, heads) = (&records.visibility.epoch, records.heads.as_ref());
+        let ids: HashSet<SnapshotId> = listed.iter().map(|entry| entry.id).collect();
+        let hosts: HashSet<String> = listed.iter().map(|entry| entry.host.to_ascii_lowercase()).collect();
+        let is_new_host = |host: &str| {
+            let is_unseen =
+                heads.is_some_and(|heads| heads.is_from_the_start() && heads.highest(host).is_none());
+            (epoch.settled == 0 || is_unseen) && !hosts.contains(&host.to_ascii_lowercase())
+        };
+        let is_open = |sign: &&Sign| {
+            !ids.contains(&sign.session)
+                && sign.epoch.map_or_else(|| is_new_host(&sign.host), |number| number >= epoch.settled)
+                && !epoch.removed().any(|key| *key == sign.signer)
+                && !records.visibility.decisions.is_forgotten(&sign.session)
+                && !heads.is_some_and(|heads| heads.saw_unreadable(&sign.session))
+        };
+        self.signs.iter().filter(is_open).collect()
+    }
+
+    /// The losses that only these witnesses show.
+    pub(super) fn traces(&self, records: &Records, listed: &[Listed]) -> Vec<Trace> {
+        let is_unexplained = |id: &SnapshotId| !self.explained.contains_key(id);
+        let mut open = self.open(records, listed);
+        // Checks with a restorer's key publish segments too, under the name of a host that makes no backups.
+        open.retain(|sign| sign.epoch.is_some() || sign.is_writer || self.stated.contains(&sign.host));
+        let unlisted = open.iter().filter(|sign| is_unexplained(&sign.session));
+        let unlisted: BTreeSet<_> = unlisted.map(|sign| (sign.host.clone(), sign.session)).collect();
+        // A backup that was overtaken has finished after the collection's listing, and was never acknowledged.
+        let was_missed = |entry: &&Listed| {
+            let finished = entry.snapshot.as_ref().ok().map(|one| one.finished);
+            records.is_unseen_void(entry)
+                && is_unexplained(&entry.id)
+                && finished.zip(self.listed_at).is_some_and(|(finished, listed_at)| finished < listed_at)
+        };
+        let returned = listed.iter().filter(was_missed);
+        let returned = returned.map(|entry| Trace::Returned { host: entry.host.clone(), id: entry.id });
+        unlisted.into_iter().map(|(host, id)| Trace::Finished { host, id }).chain(returned).collect()
+    }
+}
+
+/// What the segment `key` is a sign of, if anything. `None` if it cannot be read, which others report.
+fn read_sign(repository: &Repository, key: &Key) -> Result<Option<Option<Sign>>, StoreError> {
+    let keyring = repository.keyring();
+    let decode = |object: &Bytes| {
+        let segment = decode_segment(keyring.index_identities(), object).map_err(drop)?;
+        let signer = verify_segment(keyring, &segment).map_err(drop)?.certificate;
+        Ok::<_, ()>(sign_of(&segment, &signer))
+    };
+    match get_verified(repository.client(), key, limits::SEGMENT_MAX_BYTES, decode) {
+        Ok(sign) => Ok(Some(sign)),
+        Err(Unread::Store(error)) if !error.is_of_one_object() => Err(error),
+        Err(_) => Ok(None),
+    }
+}
+
+fn sign_of(segment: &Segment, signer: &Certificate) -> Option<Sign> {
+    let header = &segment.header;
+    let is_sign = header.publisher.is_none() && (header.is_last || header.epoch.is_none());
+    is_sign.then(|| Sign {
+        session: header.session,
+        host: host_for_key(&header.host),
+        epoch: header.epoch,
+        signer: signer.public_key,
+        is_writer: signer.role == Role::Writer,
+    })
+}

@@ -1,0 +1,180 @@
+//! The kinds of object in a repository: the one list, and what a store needs to know of each.
+//!
+//! Every operation that treats kinds differently matches [`ObjectKind`] without `_`, so a new kind does not
+//! compile until each has said what it does with it. No other file spells a prefix. Whether one object is
+//! still needed is a different question, which `maintain::needs` answers.
+
+/// Declares the enum with its prefixes, so that no kind can be missing from `ALL`.
+macro_rules! kinds {
+    ($($(#[$doc:meta])* $name:ident = $prefix:literal,)*) => {
+        /// What an object is, by its key. A spare copy has the kind of its original.
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
+        pub enum ObjectKind {
+            $($(#[$doc])* $name,)*
+        }
+
+        impl ObjectKind {
+            pub const ALL: &[Self] = &[$(Self::$name,)*];
+
+            /// How the keys of this kind begin: a folder with its slash, or the whole key.
+            pub const fn prefix(self) -> &'static str {
+                match self {
+                    $(Self::$name => $prefix,)*
+                }
+            }
+        }
+    };
+}
+
+// The first prefix that fits decides.
+kinds! {
+    Config = "config",
+    Generation = "keys/generations/",
+    /// A key slot, its certificate, its later keys, or the record of its removal.
+    Slot = "keys/",
+    Pack = "packs/",
+    Segment = "index/",
+    Snapshot = "snapshots/",
+    Session = "sessions/",
+    /// A record of garbage collection, or a list that one names.
+    Epoch = "epochs/",
+    Decision = "decisions/",
+    HostNote = "hosts/",
+    Evidence = "evidence/",
+    /// A runbook, or a host's published configuration or plan.
+    Runbook = "runbooks/",
+    /// A file of a database's log.
+    Log = "wal/",
+    Probe = "probe/",
+    /// What a repair has replaced.
+    Aside = "aside/",
+    /// Reserved for a later release.
+    Parity = "parity/",
+    /// What stops the writers of the first release.
+    Barrier = "gc/",
+    /// What those writers left on stores without conditional writes.
+    EarlyClaim = "claims/",
+    /// Not part of a repository.
+    Foreign = "",
+}
+
+/// The config's spare copy lies among the slots, so that whoever may write keys can write it.
+pub const CONFIG_SPARE: &str = "keys/config.spare";
+
+/// Whether Object Lock covers a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Locking {
+    Always,
+    /// The bucket policies of earlier releases do not allow it. That costs the lock, and never the object.
+    IfAllowed,
+    Never,
+}
+
+/// The order in which objects are copied or brought back: each comes after those that it refers to.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Rank {
+    Contents,
+    Index,
+    Records,
+    Commit,
+    /// It makes a place a repository.
+    Last,
+}
+
+/// One row of the table of kinds.
+#[derive(Clone, Copy, Debug)]
+pub struct Traits {
+    /// It is what was backed up: nothing else can stand in for it, and only a clearance deletes it.
+    pub is_data: bool,
+    /// It has no meaning once the command that wrote it has ended.
+    pub is_temporary: bool,
+    /// Several hosts may try to create one key, so that one has to win. Other names are used once.
+    pub is_contested: bool,
+    pub has_spare: bool,
+    /// It is written before anything can be deleted, so it may use the reserve of a full disk.
+    pub frees_room: bool,
+    /// Such objects are nearly all of a repository's size, and are read only on request.
+    pub is_bulk: bool,
+    pub locking: Locking,
+    pub rank: Rank,
+}
+
+impl ObjectKind {
+    pub fn of(key: &str) -> Self {
+        if key == Self::Config.prefix() || key == CONFIG_SPARE {
+            return Self::Config;
+        }
+        let fits = |kind: &&Self| **kind != Self::Config && key.starts_with(kind.prefix());
+        Self::ALL.iter().find(fits).copied().unwrap_or(Self::Foreign)
+    }
+
+    pub const fn traits(self) -> Traits {
+        let plain = Traits {
+            is_data: false,
+            is_temporary: false,
+            is_contested: false,
+            has_spare: false,
+            frees_room: false,
+            is_bulk: false,
+            locking: Locking::Always,
+            rank: Rank::Records,
+        };
+        let vital = Traits { is_contested: true, has_spare: true, frees_room: true, ..plain };
+        let unlocked = Traits { is_contested: true, locking: Locking::Never, ..plain };
+        match self {
+            Self::Config => Traits { rank: Rank::Last, ..vital },
+            Self::Generation | Self::Slot => vital,
+            Self::Pack => Traits { is_data: true, is_bulk: true, rank: Rank::Contents, ..plain },
+            Self::Segment => Traits { rank: Rank::Index, ..plain },
+            Self::Snapshot => Traits { is_data: true, rank: Rank::Commit, ..plain },
+            Self::Session => Traits { is_temporary: true, is_contested: false, ..unlocked },
+            Self::Epoch => Traits { locking: Locking::IfAllowed, ..vital },
+            Self::Decision => Traits { is_contested: false, locking: Locking::IfAllowed, ..vital },
+            Self::HostNote => Traits { locking: Locking::IfAllowed, ..plain },
+            Self::Evidence | Self::Runbook => Traits { is_contested: true, ..plain },
+            Self::Log => Traits { is_data: true, is_bulk: true, ..plain },
+            Self::Probe => Traits { is_temporary: true, frees_room: true, ..unlocked },
+            Self::Barrier => Traits { rank: Rank::Commit, ..unlocked },
+            Self::EarlyClaim => Traits { is_temporary: true, ..unlocked },
+            Self::Aside | Self::Parity | Self::Foreign => unlocked,
+        }
+    }
+
+    /// The folder that holds this kind, as a name at the top of a repository.
+    pub fn top(self) -> &'static str {
+        self.prefix().split('/').next().unwrap_or_default()
+    }
+
+    /// The pattern for all keys of this kind, in which a final `*` stands for any ending.
+    pub fn pattern(self) -> String {
+        if self == Self::Config { self.prefix().to_owned() } else { format!("{}*", self.prefix()) }
+    }
+
+    /// The kinds that Object Lock covers. Listing their folders finds each object once.
+    pub fn locked() -> impl Iterator<Item = Self> {
+        let is_listed = |kind: &Self| *kind != Self::Generation && kind.traits().locking != Locking::Never;
+        Self::ALL.iter().copied().filter(is_listed)
+    }
+
+    /// Whether `name`, at the top of a store, is a part of a repository.
+    pub fn is_top(name: &str) -> bool {
+        !name.is_empty() && Self::ALL.iter().any(|kind| kind.top() == name)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_kind_is_found_again_by_its_prefix() {
+        for kind in ObjectKind::ALL {
+            let key = kind.pattern().replace('*', "name");
+            assert_eq!(ObjectKind::of(&key), *kind, "{key}");
+        }
+        assert_eq!(ObjectKind::of(CONFIG_SPARE), ObjectKind::Config);
+        for key in ["config/readme", "config.old", "packs", "packs.old/a", "x/packs/a"] {
+            assert_eq!(ObjectKind::of(key), ObjectKind::Foreign, "{key}");
+        }
+    }
+}
