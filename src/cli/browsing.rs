@@ -78,6 +78,8 @@ impl<'a> Opened<'a> {
     ) -> Result<(Snapshot, SnapPath), Failure> {
         let snapshot = self.snapshot(&typed.snapshot, filter)?;
         let path = choosing::expect_path(&self.reading()?, &snapshot, typed.path.as_deref(), (verb, &[]))?;
+        let chosen = (&snapshot, typed.path.as_deref());
+        choosing::warn_of_other_host(self.context, &self.reading()?, (&typed.snapshot, filter), chosen)?;
         Ok((snapshot, path))
     }
 

@@ -1,5 +1,6 @@
 //! Snapshot selection on the command line: filter options and notes about the selected snapshot.
 
+use std::collections::BTreeSet;
 use std::os::unix::ffi::OsStrExt as _;
 use std::path::{Path, PathBuf};
 
@@ -152,7 +153,7 @@ pub fn select(
     names: &[SnapshotName],
     filter: &FilterArgs,
 ) -> Result<SnapshotList, Failure> {
-    let mut snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
+    let mut snapshot_list = SnapshotList::read_for(repository.client(), repository.keyring(), names)?;
     let filter = filter.preferring_own(repository);
     if names.is_empty() {
         if let Some(damage) = snapshot_list.damage(|host| filter.fits_host(host)) {
@@ -186,6 +187,63 @@ fn print_notes(context: &Context, chosen: Chosen) -> Snapshot {
         context.output.note(note);
     }
     chosen.snapshot
+}
+
+/// Warns if `name` has picked the snapshot `chosen` of another host, although this machine has `path` too, or
+/// without one, a source of that snapshot.
+pub fn warn_of_other_host(
+    context: &Context,
+    reading: &Reading<'_>,
+    (name, filter): (&SnapshotName, &FilterArgs),
+    (chosen, path): (&Snapshot, Option<&Path>),
+) -> Result<(), Failure> {
+    let own = own_hosts(context)?;
+    if matches!(name.base, Base::Id(_))
+        || name.host.is_some()
+        || !filter.host.is_empty()
+        || own.contains(&chosen.host)
+    {
+        return Ok(());
+    }
+    let repository = reading.repository.repository();
+    let snapshot_list =
+        SnapshotList::read_for(repository.client(), repository.keyring(), std::slice::from_ref(name))?;
+    let wanted = path_of(path).ok().filter(|_| path.is_some_and(|path| path != Path::new("/")));
+    let has_it = |one: &Snapshot| match &wanted {
+        Some(path) => root_of(one).is_ok_and(|root| look_up(reading, &root, path).is_ok()),
+        None => one.sources.iter().any(|source| chosen.sources.contains(source)),
+    };
+    let jobs = snapshot_list.snapshots.iter().filter(|one| own.contains(&one.host));
+    let jobs: BTreeSet<(&String, &Option<String>)> = jobs.map(|one| (&one.host, &one.job)).collect();
+    let of_job = |(host, job): &(&String, &Option<String>)| {
+        let job = name.job.clone().or((*job).clone().filter(|_| jobs.len() > 1));
+        let name = SnapshotName { host: Some((*host).clone()), job, ..name.clone() };
+        let found =
+            snapshot_list.choose(&name, &filter.preferring_own(repository), SystemClock.now()).ok()?;
+        has_it(&found.snapshot).then_some((found.snapshot.time, name.to_string()))
+    };
+    if let Some((_, instead)) = jobs.iter().filter_map(of_job).max() {
+        let command = retyped(&name.to_string(), &instead);
+        context.output.warning(&format!(
+            "{name} is a snapshot of {}; for that of this machine: {command}",
+            chosen.host
+        ));
+    }
+    Ok(())
+}
+
+/// The command line of this process, with the snapshot `instead` in the place of `name`.
+fn retyped(name: &str, instead: &str) -> String {
+    let mut words: Vec<String> =
+        std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
+    let is_it = |word: &&mut String| {
+        word.strip_prefix(name).is_some_and(|rest| rest.is_empty() || rest.starts_with(':'))
+    };
+    match words.iter_mut().find(is_it) {
+        Some(word) => word.replace_range(..name.len(), instead),
+        None => words.push(instead.to_owned()),
+    }
+    CommandLine::new(["lifeboat"].into_iter().chain(words.iter().map(String::as_str))).display()
 }
 
 /// Converts a typed path to a path in a snapshot; the root if there is none.

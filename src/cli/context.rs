@@ -174,7 +174,18 @@ impl Context {
                         Err(Failure::usage(format!("there is no repository {url}"))
                             .hint(format!("did you mean {near}? Write ./{url} for a directory")))
                     }
-                    _ => Ok(self.keys(RepositoryChoice { url, ..RepositoryChoice::default() }, None)),
+                    _ => {
+                        // What this machine records about a repository must not depend on how it is spelled.
+                        let is_it = |one: &RepositorySettings| {
+                            one.replica.is_empty() && place::is_same(&one.url, &url)
+                        };
+                        let name = settings
+                            .repository
+                            .iter()
+                            .find(|(_, one)| is_it(one))
+                            .map(|(name, _)| name.clone());
+                        Ok(self.keys(RepositoryChoice { name, url, ..RepositoryChoice::default() }, None))
+                    }
                 },
             };
         }

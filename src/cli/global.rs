@@ -9,6 +9,7 @@ use clap::{ArgAction, Args, ValueEnum};
 use crate::base::time::Timestamp;
 use crate::cli::values::{parse_size, parse_time};
 use crate::text::escape::shell;
+use crate::text::format;
 
 /// The heading in the help for options that every command has.
 pub const GLOBAL_HEADING: &str = "Global options";
@@ -131,5 +132,6 @@ pub fn opening_options(url: Option<&str>, global: &GlobalArgs) -> String {
     let words =
         words.chain(global.passphrase_command.iter().map(|text| ("--passphrase-command", text.clone())));
     let words = words.chain(global.config.iter().map(|file| ("--config", path(file))));
+    let words = words.chain(global.as_of.map(|time| ("--as-of", format::rfc3339(time))));
     words.map(|(option, value)| format!(" {option} {}", shell(&value))).collect()
 }

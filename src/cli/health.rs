@@ -8,6 +8,7 @@ use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
+use crate::cli::secrets::OtherKeys;
 use crate::cli::settings::HOOK_FILE;
 use crate::cli::settings::model::{JobSettings, Settings};
 use crate::cli::{fleet, former, kits, logs, notifying, opening, stating};
@@ -18,6 +19,7 @@ use crate::health::picture::{Health, Problem};
 use crate::health::record::Records;
 use crate::health::roster::Entry;
 use crate::health::seen::Seen;
+use crate::health::seen::Source;
 use crate::notify::entry::State;
 use crate::notify::outbox::Outbox;
 use crate::plan::apply::cut_off::{InterruptedRun, cut_off};
@@ -28,7 +30,9 @@ use crate::rescue::state as rescues;
 use crate::rescue::state::Rescue;
 use crate::runbook::runs::Runs;
 use crate::store::kind::ObjectKind;
+use crate::store::{directory_of, place};
 use crate::sys::clock::SystemClock;
+use crate::sys::file::absolute;
 use crate::text::escape::shell;
 
 /// A repository with more snapshots or bytes than this has its packs listed only once a day, for its size.
@@ -73,7 +77,7 @@ pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure>
         logs: logs::noted(context)?,
         expectations,
         records: records.as_of(SystemClock.now()),
-        seen: Seen::list(&state),
+        seen: seen(context, &state)?,
         undelivered: undelivered(context),
         others: [
             unfinished(&Runs::of(&state)),
@@ -83,6 +87,43 @@ pub fn knowledge(context: &Context, expects: bool) -> Result<Knowledge, Failure>
         ]
         .concat(),
     })
+}
+
+/// The last answer of each repository that is in use, under the name that it has now. A title is only a
+/// spelling: one repository may have been asked under several, and a name may have come to mean another.
+fn seen(context: &Context, state: &Path) -> Result<Vec<Seen>, Failure> {
+    let (is_configured, in_use) = (!context.settings()?.repository.is_empty(), repositories(context)?);
+    let configured = |name: &String| context.other_repository(name, &OtherKeys::default());
+    let named: Vec<RepositoryChoice> = context.settings()?.repository.keys().flat_map(configured).collect();
+    let mut all = Seen::list(state);
+    all.sort_by_key(|seen| std::cmp::Reverse(seen.asked));
+    let mut kept: Vec<Seen> = Vec::new();
+    for mut seen in all {
+        let is_at = |choice: &&RepositoryChoice| match &seen.source {
+            Some(source) => choice.urls().any(|url| url == source.url || place::is_same(url, &source.url)),
+            None => {
+                choice.title() == seen.repository || choice.url.split('?').next() == Some(&seen.repository)
+            }
+        };
+        let there = || named.iter().chain(&in_use).filter(is_at);
+        match there()
+            .find(|choice| choice.title() == seen.repository && choice.name.is_some())
+            .or(there().next())
+        {
+            Some(choice) => seen.repository = choice.title(),
+            None if is_configured => continue,
+            None => {}
+        }
+        let id = |one: &Seen| one.source.as_ref().map(|source| source.id).filter(|_| !is_configured);
+        if !kept
+            .iter()
+            .any(|newer| newer.repository == seen.repository || id(newer).is_some() && id(newer) == id(&seen))
+        {
+            kept.push(seen);
+        }
+    }
+    kept.sort_by(|left, right| left.repository.cmp(&right.repository));
+    Ok(kept)
 }
 
 /// The configured jobs; if there are none, everything that was backed up by hand.
@@ -287,6 +328,12 @@ pub fn learn(context: &Context, repository: &Repository, title: &str) -> Result<
                 repository.client().list(ObjectKind::Pack.prefix())?.iter().map(|pack| pack.size).sum()
         }
     }
+    let configured =
+        context.other_repository(title, &OtherKeys::default()).ok().filter(|one| one.name.is_some());
+    let typed = context.repository(None).ok().filter(|one| one.title() == title);
+    let url = configured.or(typed).map_or_else(|| repository.client().location(), |choice| choice.url);
+    let url = directory_of(&url).map_or(url, |path| absolute(&path).to_string_lossy().into_owned());
+    seen.source = Some(Source { id: repository.id(), url });
     seen.save(&state)?;
     Ok((seen, has_loss))
 }

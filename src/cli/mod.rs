@@ -43,6 +43,7 @@ mod scratch;
 pub mod secrets;
 pub mod settings;
 mod stating;
+mod stranger;
 pub mod system_report;
 pub mod system_state;
 mod typed;
@@ -158,6 +159,11 @@ fn reads_the_past(command: &Command) -> bool {
             | Command::Restore(_)
             | Command::Check(_)
             | Command::Recover(_)
+            | Command::Rescue(_)
+            | Command::Bootstrap(_)
+            | Command::Kit(commands::kit::Command::Open(_))
+            | Command::Database(_)
+            | Command::Wal(commands::wal::Command::List(_) | commands::wal::Command::Fetch(_))
     )
 }
 
@@ -167,8 +173,8 @@ fn dispatch(command: &Command, context: &Context) -> CommandResult {
             "--as-of works only with commands that read a repository, and with recover",
         )
         .hint(
-            "snapshots, ls, cat, dump, mount, find, history, diff, stats, growth, restore and check accept \
-             --as-of",
+            "snapshots, ls, cat, dump, mount, find, history, diff, stats, growth, restore, check, rescue, database, \
+             bootstrap, kit open and wal list accept --as-of",
         ));
     }
     match command {

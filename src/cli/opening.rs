@@ -396,7 +396,7 @@ pub fn open_with(
 }
 
 /// Opens a repository whose config is lost. This needs an exported key, which contains the same data.
-fn without_config(
+pub fn without_config(
     context: &Context,
     choice: &RepositoryChoice,
     client: Client,

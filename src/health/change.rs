@@ -26,6 +26,10 @@ const STORED_PERCENT: (u64, u64) = (70, 95);
 /// The percentage of the source that such contents must have replaced.
 const INCOMPRESSIBLE_PERCENT: u64 = 5;
 
+/// Files that change behind their old size and time are suspicious from this many on, if they are this
+/// percentage of all. A database may do that to a file through `mmap`, and a build with fixed times to a few.
+const DISGUISED: [(u64, u64); 2] = [(2, 20), (CHANGED_MIN, 5)];
+
 /// The figures of a backup that the next ones are compared with. `before` has the job's earlier backups.
 pub fn measure(before: Option<&Record>, counts: &Statistics) -> Figures {
     let changed = counts.files_new + counts.files_changed;
@@ -41,6 +45,7 @@ pub fn measure(before: Option<&Record>, counts: &Statistics) -> Figures {
         stored_percent: (counts.new_bytes >= COMPRESSED_MIN_BYTES)
             .then(|| counts.stored_bytes.saturating_mul(100) / counts.new_bytes),
         stored_bytes: Some(counts.stored_bytes),
+        disguised_files: Some(counts.files_disguised).filter(|count| *count > 0),
         ..Figures::default()
     }
 }
@@ -53,6 +58,7 @@ pub fn suspicion(before: &Record, counts: &Statistics) -> Option<(Suspicion, Str
         .or_else(|| found(Suspicion::ManyFiles, many_files(before, &now)))
         .or_else(|| found(Suspicion::Incompressible, incompressible(before, &now, counts.new_bytes)))
         .or_else(|| found(Suspicion::ManyBytes, many_bytes(before, &now)))
+        .or_else(|| found(Suspicion::Disguised, disguised(before, &now)))
 }
 
 fn files(count: u64) -> String {
@@ -105,6 +111,16 @@ fn incompressible(before: &Record, now: &Figures, new_bytes: u64) -> Option<Stri
             "{replaced} were replaced by contents that do not compress, as if encrypted; usually, new \
              contents shrink to {usual}%"
         )
+    })
+}
+
+fn disguised(before: &Record, now: &Figures) -> Option<String> {
+    let (count, all) = (now.disguised_files?, now.source_files?);
+    let usual = usual(&before.days, |day| Some(day.disguised_files.unwrap_or(0))).unwrap_or(0);
+    let is_many = DISGUISED.iter().any(|(min, percent)| count >= *min && is_share(count, all, *percent));
+    (is_many && count > usual.saturating_mul(CHANGED_TIMES)).then(|| {
+        let count = format::count(count);
+        format!("{count} of {} have other contents, but their old size and modification time", files(all))
     })
 }
 

@@ -53,6 +53,9 @@ pub struct Figures {
     /// The stored size of the new bytes, in percent of their length; unknown if they were few.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stored_percent: Option<u64>,
+    /// Changed files with their old size and modification time, if there were any.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub disguised_files: Option<u64>,
     /// Sources that could not be read completely.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub unreadable_files: Option<u64>,
@@ -144,6 +147,8 @@ pub struct Day {
     pub replaced_bytes: Option<u64>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub stored_percent: Option<u64>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub disguised_files: Option<u64>,
     /// Duration of the longest run. For drills, the recovery time is used.
     #[serde(default)]
     pub seconds: f64,
@@ -250,6 +255,7 @@ impl Record {
         day.changed_files = day.changed_files.max(figures.changed_files.unwrap_or(0));
         day.replaced_bytes = day.replaced_bytes.max(figures.replaced_bytes);
         day.stored_percent = day.stored_percent.max(figures.stored_percent);
+        day.disguised_files = day.disguised_files.max(figures.disguised_files);
         let took = (attempt.ended.seconds - attempt.began.seconds).max(0) as f64;
         day.seconds = day.seconds.max(figures.recovery_seconds.unwrap_or(took));
         let surplus = self.days.len().saturating_sub(DAYS_MAX);

@@ -18,6 +18,7 @@ use crate::health::seen::{NO_JOB, Seen, Series};
 use crate::notify::event::Outcome;
 use crate::repo::hosts::members::Member;
 use crate::repo::hosts::notes::{Deed, Duty, Mark, Trouble};
+use crate::repo::snapshot::twins;
 use crate::text::format;
 
 /// How long a host may take for its first backup if no objective says so.
@@ -223,7 +224,8 @@ fn rest(
 ) -> Option<Rest> {
     let last = series.map(|series| series.last.map_or(series.newest, |last| last.began));
     let of_mark = |mark: &Mark| {
-        let has_new_key = mark.job.is_none() && member.key_since.is_some_and(|since| since > mark.time);
+        let has_new_key =
+            mark.subject() == (None, None) && member.key_since.is_some_and(|since| since > mark.time);
         let is_back = has_new_key || last.is_some_and(|last| last > mark.time.plus(LAST_BACKUP));
         let state = match mark.deed {
             Deed::Retire if !is_back => State::Retired,
@@ -232,7 +234,13 @@ fn rest(
         };
         Some(Rest { state, until: mark.until, reason: mark.reason.clone() })
     };
-    let marks = member.marks.iter().filter(|mark| mark.job.as_deref().is_none_or(|name| name == job));
+    let is_its = |machine: &str| {
+        series.and_then(|one| one.machine.as_ref()).is_some_and(|own| twins::is_same(own, machine))
+    };
+    let is_about = |(machine, name): (Option<&str>, Option<&str>)| {
+        machine.is_none_or(is_its) && name.is_none_or(|name| name == job)
+    };
+    let marks = member.marks.iter().filter(|mark| is_about(mark.subject()));
     // Of several machines with one name, none speaks for another.
     let is_alone = series.is_none_or(|series| series.host == member.host);
     let dropped = duty.and_then(|duty| duty.dropped).filter(|_| is_alone);

@@ -10,10 +10,11 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::time::Timestamp;
 use crate::notify::channel::percent;
+use crate::repo::config::RepositoryId;
 use crate::repo::hosts::members::Member;
+use crate::repo::snapshot::Machine;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::host_of;
-use crate::repo::snapshot::twins;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, create_private_dir, fitting_name, read_bounded};
 
@@ -25,6 +26,9 @@ pub const NO_JOB: &str = "*";
 pub struct Seen {
     /// The repository's name in the configuration, or its address if it has none.
     pub repository: String,
+    /// Which repository that was; `None` in the files of earlier releases.
+    #[serde(default)]
+    pub source: Option<Source>,
     pub asked: Timestamp,
     pub snapshots: u64,
     /// Size of all packs.
@@ -38,6 +42,14 @@ pub struct Seen {
     pub manual: Vec<Series>,
     #[serde(default)]
     pub members: Vec<Member>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Source {
+    /// Copies that were made object by object have the same.
+    pub id: RepositoryId,
+    /// Its address, or that of its first replica. A directory is absolute.
+    pub url: String,
 }
 
 /// The snapshots of one job on one host.
@@ -57,6 +69,9 @@ pub struct Series {
     /// The newest snapshot, whole or not.
     #[serde(default)]
     pub last: Option<Made>,
+    /// The identity of the machine that made it.
+    #[serde(default)]
+    pub machine: Option<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -83,6 +98,7 @@ impl Series {
             snapshots: own.len() as u64,
             oldest,
             last: Some(Made { began: last.time, ended: last.finished, faults: last.faults }),
+            machine: last.machine.as_ref().map(Machine::identity),
         })
     }
 }
@@ -111,9 +127,7 @@ impl Seen {
         machine: Option<&str>,
         now: Timestamp,
     ) -> Self {
-        let is_own = |one: &Snapshot| {
-            one.machine.as_ref().zip(machine).is_some_and(|(one, own)| twins::is_same(&one.id, own))
-        };
+        let is_own = |one: &Snapshot| one.machine.as_ref().zip(machine).is_some_and(|(one, own)| one.is(own));
         let own: HashSet<String> = snapshots.iter().filter(|one| is_own(one)).map(host_of).collect();
         let mut jobs: BTreeMap<(&str, Option<&str>), Machines<'_>> = BTreeMap::new();
         // Imports are history: they neither protect a host nor make it a member of the fleet.
@@ -171,14 +185,13 @@ mod tests {
     use super::Seen;
     use crate::base::time::Timestamp;
     use crate::health::snapshots::snapshot;
-    use crate::repo::snapshot::Machine;
-    use crate::repo::snapshot::Snapshot;
     use crate::repo::snapshot::twins;
+    use crate::repo::snapshot::{Machine, Snapshot};
 
     /// A backup of the job `home` on `web`, by the machine `id` that made its first one on day `since`.
     fn made(day: i64, id: &str, since: i64) -> Snapshot {
         let at = |day| Timestamp { seconds: day * 86_400, nanos: 0 };
-        let machine = Some(Machine { id: id.into(), since: at(since), sequence: None });
+        let machine = Some(Machine { id: id.into(), since: at(since), ..Machine::default() });
         Snapshot { time: at(day), machine, ..snapshot(day as u8, "web", Some("home"), 0) }
     }
 

@@ -43,6 +43,9 @@ pub struct Fetched {
     pub time: Timestamp,
 }
 
+/// The name of a runbook or a file, and how its copying has ended.
+pub type Copied = (String, Result<(), EvidenceError>);
+
 /// Whether `name` is a valid runbook name. Names are used in file names and object keys.
 pub fn is_runbook_name(name: &str) -> bool {
     name.len() <= 64
@@ -131,6 +134,31 @@ pub fn publish(
     // Best effort: without the note, `check` detects a deletion only after it has seen the object.
     let _ = noted::note(&repository.history_dir(), [key_of(name, published.0)?.to_string()]);
     Ok(published)
+}
+
+/// Publishes in `target` the newest version of each runbook, and of each file of a host that `is_wanted`, that `source` has.
+/// One that was published in `target` later stays. Returns the names that were new there, or would be.
+pub fn copy(
+    (source, target): (&Repository, &Repository),
+    is_wanted: impl Fn(&str) -> bool,
+    is_dry_run: bool,
+) -> Result<Vec<Copied>, EvidenceError> {
+    let names = evidence::names(source.client(), RUNBOOKS_PREFIX)?.into_iter();
+    let copy = |name: &str| {
+        let theirs = fetch(source.client(), source.keyring(), name, None)?;
+        let ours = fetch(target.client(), target.keyring(), name, None).ok();
+        if ours.is_some_and(|ours| ours.published.text == theirs.published.text || ours.time > theirs.time) {
+            return Ok(false);
+        }
+        if !is_dry_run {
+            let host = target.keyring().host_or(name.split_once('@').map_or("copy", |(_, host)| host));
+            publish(target, &host, name, &theirs.published.text, theirs.time)?;
+        }
+        Ok(true)
+    };
+    let wanted = names.filter(|name| name.split_once('@').is_none_or(|(_, host)| is_wanted(host)));
+    let results = wanted.map(|name| (copy(&name), name)).filter(|(result, _)| !matches!(result, Ok(false)));
+    Ok(results.map(|(result, name)| (name, result.map(drop))).collect())
 }
 
 fn store(

@@ -272,6 +272,11 @@ const RESCUE: &[Field] = &[
     field("repository", TEMPLATE, "The repository (default: the run's)."),
 ];
 
+const RECOVER: &[Field] = &[
+    field("as_of", TEMPLATE, "What was forgotten until this time stays so (default: all comes back)."),
+    field("repository", TEMPLATE, "The repository (default: the run's)."),
+];
+
 const REHEARSAL: &[Field] = &[
     field("names", TEMPLATES, "Hosts, jobs or plan files, as in `lifeboat drill` (default: every job)."),
     field("repository", TEMPLATE, "The repository (default: the run's)."),
@@ -331,6 +336,12 @@ pub const KINDS: &[Variant] = &[
         "Restores and compares every job of lost hosts. Confirms by itself that this machine may be \
          changed: put an approval before it. A drill rehearses it instead (`lifeboat drill`).",
         &[RESCUE],
+    ),
+    variant(
+        "recover",
+        "Undoes an attack on the repository (`lifeboat recover --apply`), if its bucket keeps versions. The run goes \
+         on if a part is lost for good. A drill changes nothing.",
+        &[RECOVER],
     ),
     variant("drill", "Restores into a sandbox, compares, and removes it again, in every mode.", &[REHEARSAL]),
     variant("database", "Loads a database dump. A drill only shows the commands.", &[DATABASE]),

@@ -5,7 +5,7 @@ use serde_json::Value;
 use crate::base::error_kind::ErrorKind;
 use crate::text::format::counted;
 
-const OWN_KINDS: [&str; 6] = ["backup", "restore", "rescue", "drill", "database", "plan"];
+const OWN_KINDS: [&str; 7] = ["recover", "backup", "restore", "rescue", "drill", "database", "plan"];
 /// Maximum entries of a restore that are named.
 const NAMED_MAX: usize = 5;
 
@@ -31,7 +31,7 @@ impl Shortfall {
 
     /// The reason, if a part of the work is undone. A late or degraded step has done all of it.
     pub fn missing(self) -> Option<String> {
-        (self.kind == ErrorKind::Partial).then_some(self.why)
+        matches!(self.kind, ErrorKind::Partial | ErrorKind::Damage).then_some(self.why)
     }
 }
 

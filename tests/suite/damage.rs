@@ -588,8 +588,7 @@ fn nothing_is_pruned_while_the_record_of_a_snapshot_is_lost() {
             finish(command)
         };
         let run = elsewhere(&["prune"]);
-        let expected = if all && !is_pruned_before { 14 } else { 4 };
-        assert_eq!(run.status, Some(expected), "{is_pruned_before} {all} {run:?}");
+        assert_eq!(run.status, Some(4), "{is_pruned_before} {all} {run:?}");
         let host = fs::read_dir(world.path("repo/snapshots")).unwrap().next().unwrap().unwrap().path();
         for entry in fs::read_dir(world.path("lost")).unwrap().map(Result::unwrap) {
             fs::rename(entry.path(), host.join(entry.file_name())).unwrap();

@@ -243,11 +243,10 @@ fn an_interrupted_backup_holds_nobody_up_for_long() {
     assert_eq!(world.json(&["prune", "--json"])["ending"], "waits");
     child.kill().unwrap();
     child.wait().unwrap();
-    assert_eq!(world.json(&["prune", "--json"])["ending"], "waits", "nobody can tell that it is dead");
+    assert_eq!(world.json(&["prune", "--json"])["ending"], "done", "its process was on this machine");
+    assert!(files_below(&session).is_empty());
     let run = world.run(&["backup", "--command", "slow", "--", "echo", "done"]);
     assert_eq!(run.status, Some(0), "{run:?}");
-    assert!(files_below(&session).is_empty(), "its next run clears up");
-    assert_eq!(world.json(&["prune", "--json"])["ending"], "done");
 }
 
 #[test]
@@ -761,12 +760,20 @@ fn elsewhere(world: &World, words: &[&str]) -> crate::program::Run {
     crate::program::finish(command)
 }
 
+/// Its segments show that the `record` is missing, so nothing is pruned until somebody accepts that.
+fn give_up_elsewhere(world: &World, record: &std::path::Path) {
+    assert_eq!(elsewhere(world, &["prune"]).status, Some(4));
+    let key = record.strip_prefix(world.path("repo")).unwrap().to_str().unwrap();
+    assert_eq!(elsewhere(world, &["check", "--accept", key]).status, Some(0));
+}
+
 #[test]
 fn a_prune_elsewhere_does_not_hide_from_a_host_that_its_newest_snapshot_is_lost() {
     let world = World::new();
     let all: Vec<String> = (1..=3).map(|number| back_up(&world, number)).collect();
     let lost = world.objects("snapshots").into_iter().find(|path| path.ends_with(&all[2])).unwrap();
     fs::rename(&lost, world.path("away")).unwrap();
+    give_up_elsewhere(&world, &lost);
     assert_eq!(elsewhere(&world, &["forget", &all[0], "--prune"]).status, Some(0));
     let is_alarmed = || {
         let check = world.run(&["check"]);
@@ -899,6 +906,7 @@ fn a_host_notices_a_snapshot_that_was_away_during_a_prune_and_is_back() {
     let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
     let newest = world.objects("snapshots").into_iter().find(|path| path.ends_with(&all[1])).unwrap();
     fs::rename(&newest, world.path("away")).unwrap();
+    give_up_elsewhere(&world, &newest);
     assert_eq!(elsewhere(&world, &["prune"]).status, Some(0));
     fs::rename(world.path("away"), &newest).unwrap();
     let check = world.run(&["check"]);

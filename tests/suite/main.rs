@@ -62,6 +62,11 @@
 //! - `s3`: repositories in buckets, on a real server
 //! - `runbook`, `runbook_crash`, `runbook_database`, `runbook_people`, `runbook_plan`: what is done in a
 //!   disaster, whatever comes between
+//! - `attacks`: after seeded attacks on a locked bucket, the printed commands bring everything back
+//! - `kinds`: each kind of object is lost, hidden, damaged and planted under each operation
+//! - `histories`: seeded lives with protections, clones, replicas, copies and a log lose nothing that is owed
+//! - `identity`: which machine, which repository, and which time
+//! - `recovery`: what `recover` says and does in particular cases, and the way from a wiped bucket to data
 //! - `vault`: locked objects, and repositories as they were, on a real server
 //! - `system`: the state of a machine is captured, shown and compared
 //! - `converge`: a fresh system becomes what the captured one was
@@ -79,6 +84,7 @@
 
 mod alarms;
 mod attachments;
+mod attacks;
 mod backup;
 mod cache;
 mod choosing;
@@ -95,6 +101,7 @@ mod databases;
 mod databases_replaced;
 mod databases_whole;
 mod demo;
+mod dice;
 mod disks;
 mod drill;
 mod every_kind;
@@ -108,7 +115,9 @@ mod generated;
 mod guards;
 mod guides;
 mod habits;
+mod histories;
 mod hostile_input;
+mod identity;
 mod import_restic;
 mod import_tar;
 mod in_use;
@@ -117,6 +126,7 @@ mod input_limits;
 mod interface;
 mod jobs;
 mod keys;
+mod kinds;
 mod kit;
 mod kit_archive;
 mod kit_keys;
@@ -146,6 +156,7 @@ mod progress;
 mod properties;
 mod questions;
 mod quoting;
+mod recovery;
 mod releases;
 mod remedies;
 mod replicas;

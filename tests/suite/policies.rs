@@ -203,6 +203,9 @@ fn a_night_without_changes_renews_nothing_while_there_is_plenty_of_time() {
     let lock = "&lock=governance&lock-for=20d";
     let roles = Roles::new(Fake::locking(), lock);
     roles.work();
+    // The first backup learns the locks of what others have added since the host's last one.
+    roles.ok("writer", &["backup", "source", "--host", "web1"]);
+    assert!(!roles.fake.log().iter().any(|line| line.starts_with("PUT") && line.contains("?retention")));
     let begun = roles.fake.log().len();
     for _ in 0..3 {
         roles.ok("writer", &["backup", "source", "--host", "web1"]);
@@ -212,11 +215,10 @@ fn a_night_without_changes_renews_nothing_while_there_is_plenty_of_time() {
         log.iter().filter(|line| line.starts_with(method) && line.contains("?retention")).collect()
     };
     assert!(of("PUT").is_empty(), "{log:#?}");
-    // Each backup asks once whether the server keeps the lock of what it just committed; the first also
-    // learns what the restorer added since the host's last backup.
+    // Each backup asks once whether the server keeps the lock of what it just committed.
     let asked = of("GET");
     assert!(
-        asked.len() <= 8 && asked.iter().filter(|line| line.contains("snapshots/")).count() >= 3,
+        asked.len() <= 3 && asked.iter().filter(|line| line.contains("snapshots/")).count() >= 3,
         "{asked:#?}"
     );
     // A host that has lost its cache asks, and renews nothing either.

@@ -95,13 +95,13 @@ fn root_of(out: &Path, source: &Path) -> std::path::PathBuf {
     if out.join("dir").is_dir() { out.to_owned() } else { out.join(source.strip_prefix("/").unwrap()) }
 }
 
-fn store(url: &str, (key, secret): (&str, &str), create: bool) -> Arc<dyn Store> {
+pub fn store(url: &str, (key, secret): (&str, &str), create: bool) -> Arc<dyn Store> {
     let options = S3Options::parse(url.strip_prefix("s3://").unwrap()).unwrap();
     Arc::new(S3Store::new(options, create).with_access_key(key, secret))
 }
 
 /// Now, by this machine's clock, which is the server's too; and then waits until the next second.
-fn now() -> String {
+pub fn now() -> String {
     thread::sleep(Duration::from_millis(1100));
     let time = chrono::Utc::now().to_rfc3339_opts(chrono::SecondsFormat::Millis, true);
     thread::sleep(Duration::from_millis(1100));
@@ -256,7 +256,7 @@ fn people_are_told_of_lost_cover_and_of_locks_that_were_not_renewed_and_of_the_e
             && first[0].ends_with("whose lock ends soon, or that have none")
     );
     let said = std::fs::read_to_string(&told).unwrap();
-    assert!(said.contains("2 of 2 protected snapshots are not locked for") && said.contains("lock extend"));
+    assert!(said.contains("2 of 2 snapshots are not locked for") && said.contains("lock extend"));
     let failed = run(&["lock", "extend"], READER);
     assert_ne!(failed.status, Some(0), "{failed:?}");
     assert_eq!(run(&["lock", "extend", "--dry-run"], OWNER).status, Some(0));

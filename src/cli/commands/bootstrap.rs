@@ -140,6 +140,7 @@ fn open(args: &Args, context: &Context) -> Result<(String, Repository), Failure>
         Some(url) => context.other_repository(url, &OtherKeys::default())?,
         None => context.repository(None)?,
     };
+    choice.as_of = context.global.as_of;
     choice.fingerprint = args.fingerprint.clone().or(choice.fingerprint);
     let repository = opening::chosen(context, &choice, context.local_paths()?, Role::Restorer)?;
     repository.keyring().need(Role::Restorer, "bringing a machine back")?;

@@ -1,5 +1,7 @@
 //! `lifeboat copy`: copies snapshots into another repository.
 
+mod rest;
+
 use serde::Serialize;
 
 use crate::base::error_kind::{ErrorKind, chain};
@@ -20,7 +22,6 @@ use crate::maintain::replicas::catch_up;
 use crate::remake;
 use crate::remake::copy::{Copier, CopyResult};
 use crate::remake::error::RemakeError;
-use crate::repo::hosts::members;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::name::SnapshotName;
@@ -51,7 +52,11 @@ const SHOWN: usize = 10;
 /// status is 4. The next run tries again: once the damage is repaired, a complete copy replaces the
 /// incomplete one, which is forgotten there.
 ///
-/// This needs a restorer's key for the source, and a maintainer's for the destination.
+/// The log of databases, the runbooks and the published configurations are copied too, so that `lifeboat
+/// bootstrap` works from the copy. At the end, the copies are read back from its store.
+///
+/// This needs a restorer's key for the source, and a maintainer's for the destination. Runbooks and
+/// configurations need a restorer's there too; without one, the exit status is 3.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! {
     "lifeboat copy --to s3://offsite/repo": "Copy every snapshot that the other repository lacks.",
@@ -95,6 +100,8 @@ struct Document<'a> {
     shares_chunks: bool,
     snapshots: &'a [Row],
     log_files: u64,
+    /// Runbooks and configurations that were new there.
+    published: Vec<String>,
 }
 
 #[derive(Serialize)]
@@ -148,8 +155,13 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     let log = result.is_ok().then(copy_log).transpose()?.unwrap_or_default();
     progress.finish();
     if !args.dry_run && result.is_ok() {
-        copy_notes(context, (&notes_of, &target), &chosen);
+        rest::notes(context, (&notes_of, &target), &chosen);
     }
+    let published = if result.is_ok() {
+        rest::published(args, context, (&notes_of, &target), &chosen)?
+    } else {
+        Vec::new()
+    };
     log.failures
         .iter()
         .for_each(|error| context.read_past(&format!("not copied: {}", escape::text(&chain(error)))));
@@ -164,6 +176,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         shares_chunks: copier.shares_chunks(),
         snapshots: &rows,
         log_files: log.pushed.files,
+        published,
     };
     if !context.output.json {
         print_result(context, &document)?;
@@ -171,6 +184,9 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
         context.output.document(&document)?;
     }
     result?;
+    if !args.dry_run {
+        rest::prove(&target, &rows)?;
+    }
     if heals {
         let to = escape::shell(&document.to);
         if has_losses(&copier, &target)? {
@@ -199,17 +215,6 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     })
 }
 
-/// Lets the target judge the hosts of `copied` by their own objectives, and know who is retired.
-fn copy_notes(context: &Context, repositories: (&Repository, &Repository), copied: &[Snapshot]) {
-    let hosts = copied.iter().map(|snapshot| snapshot.host.as_str()).collect();
-    if let Err(error) = members::copy_notes(repositories, &hosts, SystemClock.now()) {
-        let failure = Failure::from(error);
-        context
-            .output
-            .warning(&format!("the objectives of the hosts were not copied: {}", failure.message()));
-    }
-}
-
 fn has_losses(copier: &Copier<'_>, target: &Repository) -> Result<bool, Failure> {
     Ok(!lost_packs(target)?.is_empty() || !copier.has_roots(&target.clone().load_index()?))
 }
@@ -217,9 +222,9 @@ fn has_losses(copier: &Copier<'_>, target: &Repository) -> Result<bool, Failure>
 fn open_target(args: &Args, context: &Context, source: &Repository) -> Result<Repository, Failure> {
     let choice = context.other_repository(&args.to, &args.other)?;
     let paths = context.local_paths()?;
-    let target =
-        opening::chosen(context, &choice, paths, Role::Maintainer).map_err(|failure| {
-            match failure.kind() {
+    let target = opening::chosen(context, &choice, paths, Role::Restorer).map_err(|failure| match failure
+        .kind()
+    {
         ErrorKind::NoRepository => {
             let (to, from) = (escape::shell(&args.to), source.client().location());
             failure.hint(format!("make it: lifeboat init --repo {to} --like {}", escape::shell(&from)))
@@ -228,8 +233,7 @@ fn open_target(args: &Args, context: &Context, source: &Repository) -> Result<Re
             "name its own key with --other-identity, --other-passphrase-file or --other-passphrase-command",
         ),
         _ => failure,
-    }
-        })?;
+    })?;
     target.keyring().need(Role::Maintainer, "listing existing copies")?;
     if target.client().location() == source.client().location() {
         return Err(Failure::usage("--to names the source repository"));
@@ -325,6 +329,9 @@ fn print_result(context: &Context, document: &Document<'_>) -> CommandResult {
             "{} of database logs {verb}\n",
             format::counted(document.log_files, "file", "files")
         ));
+    }
+    if !document.published.is_empty() {
+        text.push_str(&format!("{verb}: {}\n", escape::text(&document.published.join(", "))));
     }
     text.push_str(&format!(
         "{} {verb}, {present} already there\n",

@@ -146,7 +146,7 @@ impl Args {
     }
 }
 
-/// Returns the repository, the snapshots to forget, and false if a job needs `retention_hosts`.
+/// Returns the repository, the snapshots to forget, and false if a job needs `retention_hosts` or has clones.
 fn forget(
     args: &Args,
     context: &Context,
@@ -171,7 +171,8 @@ fn forget(
             .output
             .note("snapshots without a job are grouped by host and sources; each group has its own count");
     }
-    let mut is_complete = true;
+    let mut is_complete =
+        matches!(wanted, Wanted::Snapshots) || skipped::report_clones(&groups, job, args.acts(), context)?;
     if let Wanted::Jobs(jobs) = wanted
         && args.follows_configuration()
     {

@@ -11,8 +11,10 @@ use std::time::Duration;
 use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::context::Context;
 use crate::cli::exit::CommandResult;
+use crate::cli::exit::Failure;
 use crate::cli::values::{parse_duration, parse_end, parse_host, parse_size};
 use crate::repo::hosts::notes::Deed;
+use crate::repo::hosts::notes::Mark;
 use crate::sys::clock::SystemClock;
 
 /// Commands for the hosts of a repository; see lifeboat-fleet(7).
@@ -45,6 +47,7 @@ pub enum Command {
     #[command(after_help = examples! {
         "lifeboat host retire web1 --reason replaced": "The machine is gone for good.",
         "lifeboat host retire db1/archive": "Only one job has ended.",
+        "lifeboat host retire 'app[app2]'": "Only one of the machines that back up as app.",
     })]
     Retire(MarkArgs),
     /// Raise no alarms for a host or a job for some time
@@ -57,6 +60,15 @@ pub enum Command {
         "lifeboat host resume laptop7": "It is back early.",
     })]
     Resume(MarkArgs),
+
+    /// Say that a host goes on under another name
+    ///
+    /// The old name is retired, and retention counts its snapshots with those of the new one. They keep the
+    /// name under which they were made. A writer's key is for one name: `lifeboat host add` makes another.
+    #[command(after_help = examples! {
+        "lifeboat host rename web1 shop": "web1 is called shop now.",
+    })]
+    Rename(RenameArgs),
 }
 
 #[derive(Clone, Debug, clap::Args)]
@@ -120,15 +132,34 @@ pub struct PauseArgs {
     pub until: Option<Timestamp>,
 }
 
+#[derive(Clone, Debug, clap::Args)]
+pub struct RenameArgs {
+    /// The name under which the host has backed up
+    #[arg(value_name = "OLD")]
+    pub old: String,
+
+    /// The name under which it backs up from now on
+    #[arg(value_name = "NEW", value_parser = parse_host)]
+    pub new: String,
+}
+
 pub fn run(command: &Command, context: &Context) -> CommandResult {
+    let now = SystemClock.now();
     match command {
         Command::Add(args) => add::run(args, context),
         Command::List => list::run(context),
-        Command::Retire(args) => mark::run(args, Deed::Retire, None, context),
+        Command::Retire(args) => mark::run(args, &Mark::new(Deed::Retire, now), context),
         Command::Pause(args) => {
-            let until = args.until.or(args.time.map(|time| SystemClock.now().plus(time)));
-            mark::run(&args.mark, Deed::Pause, until, context)
+            let until = args.until.or(args.time.map(|time| now.plus(time)));
+            mark::run(&args.mark, &Mark { until, ..Mark::new(Deed::Pause, now) }, context)
         }
-        Command::Resume(args) => mark::run(args, Deed::Resume, None, context),
+        Command::Resume(args) => mark::run(args, &Mark::new(Deed::Resume, now), context),
+        Command::Rename(RenameArgs { old, new }) if old == new || old.contains(['/', '[']) => {
+            Err(Failure::usage("name a whole host, and another name for it"))
+        }
+        Command::Rename(RenameArgs { old, new }) => {
+            let args = MarkArgs { names: vec![old.clone()], reason: Some(format!("renamed to {new}")) };
+            mark::run(&args, &Mark { renamed_to: Some(new.clone()), ..Mark::new(Deed::Retire, now) }, context)
+        }
     }
 }

@@ -273,6 +273,8 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     let reading = Reading { repository: &indexed, monitor: &Silent, interrupt, threads: 1 };
     let choose = if args.in_place { choosing::choose_own } else { choosing::choose };
     let snapshot = choose(context, &reading, &args.snapshot.snapshot, &args.filter)?;
+    let chosen = (&snapshot, args.snapshot.path.as_deref());
+    choosing::warn_of_other_host(context, &reading, (&args.snapshot.snapshot, &args.filter), chosen)?;
     if let Some(to) = &args.to_device {
         return device::run(args, context, &reading, &snapshot, to);
     }

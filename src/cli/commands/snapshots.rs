@@ -101,6 +101,7 @@ fn marks(snapshots: &[Snapshot]) -> Vec<String> {
             Some(Suspicion::Shrunk) => "the source had shrunk",
             Some(Suspicion::ManyFiles) => "far more files had changed than usual",
             Some(Suspicion::ManyBytes | Suspicion::Other) => "far more had changed than usual",
+            Some(Suspicion::Disguised) => "many files had changed behind their old sizes and times",
             Some(Suspicion::Incompressible) => "contents had stopped compressing",
         };
         let good =

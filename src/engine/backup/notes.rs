@@ -158,6 +158,11 @@ impl<'a> Notes<'a> {
         statistics.files_unmodified += 1;
     }
 
+    /// Counts a changed file whose size and modification time do not show the change.
+    pub fn disguised(&self) {
+        self.state().statistics.files_disguised += 1;
+    }
+
     pub fn read(&self, bytes: u64) {
         self.state().statistics.read_bytes += bytes;
         self.monitor.event(Event::Advance { files: 1, bytes: 0 });

@@ -33,7 +33,9 @@ use crate::index::segment::segment_name;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::chain::Chain;
+use crate::repo::snapshot::made::Dating;
 use crate::repo::snapshot::session::{Session, SessionError};
+use crate::repo::snapshot::twins::Tally;
 use crate::repo::snapshot::{RootChunks, SCHEMA, Snapshot, Statistics, clock};
 use crate::repo::tree::sqlite::record_torn;
 use crate::repo::tree::{ChunkList, Entry};
@@ -104,7 +106,10 @@ fn finish(
         }
     };
     chain.link(&mut snapshot);
-    snapshot.machine.iter_mut().for_each(|machine| machine.sequence = Some(snapshot.sequence));
+    if let Some(machine) = &mut snapshot.machine {
+        machine.sequence = Some(snapshot.sequence);
+        machine.tally = Tally::next(&repository.state_dir(), &options.host);
+    }
     snapshot.finished = context.clock.now();
     if let Some(text) = clock::doubt(snapshot.finished, &chain.stored) {
         repository.listener().warn(&text);
@@ -409,6 +414,7 @@ impl Run<'_> {
             previous: None,
             time: self.options.time.unwrap_or(started),
             finished: started,
+            dating: Dating { began: self.options.time.map(|_| started), not_before: None },
             job: self.options.job.clone(),
             sources: resolved.names.clone(),
             missing: state.missing.clone(),

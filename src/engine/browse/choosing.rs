@@ -29,7 +29,7 @@ pub fn choose(
     if matches!(name.base, Base::Id(_)) {
         return Ok(choose::choose(client, keyring, name, filter, now)?);
     }
-    let mut snapshot_list = SnapshotList::read(client, keyring)?;
+    let mut snapshot_list = SnapshotList::read_for(client, keyring, std::slice::from_ref(name))?;
     loop {
         let chosen = snapshot_list.choose(name, filter, now)?;
         let (id, host) = (chosen.snapshot.id, chosen.snapshot.host.clone());

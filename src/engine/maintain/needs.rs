@@ -16,6 +16,7 @@ use crate::pack::reader::{pack_key, pack_name};
 use crate::repo::census::clearance::Clearance;
 use crate::repo::census::kept::{Kept, Need};
 use crate::repo::census::take;
+use crate::repo::config::Config;
 use crate::repo::hosts::members::Notes;
 use crate::repo::keys::slots::removal;
 use crate::repo::keys::{rotate, slots};
@@ -28,6 +29,7 @@ use crate::repo::validity::epoch_store;
 use crate::repo::validity::forget::{self, Decision, DecisionKind};
 use crate::repo::wal::log::Log;
 use crate::repo::wal::name::Stored;
+use crate::store::client::Client;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::sys::clock::SystemClock;
@@ -117,8 +119,18 @@ pub fn judge_now(
     judge(repository, &Kept::of(&take::now(repository)?, SystemClock.now()), keys, None, interrupt)
 }
 
-/// Judges `keys`, which `repository` has to show. `merged` has the segments that others have replaced, if the
-/// caller has read them all. Reads every tree if there are packs or segments among the keys.
+/// Like [`Needs::without_key`], and judges the key slots among `keys`, which `client` has to show.
+pub fn judge_slots(client: &Client, config: &Config, keys: &BTreeSet<String>) -> Result<Needs, CollectError> {
+    let mut needs = Needs::without_key(keys);
+    let own: Vec<&str> =
+        keys.iter().map(String::as_str).filter(|key| ObjectKind::of(key) == ObjectKind::Slot).collect();
+    let verdicts = of_slots(client, config, keys, &own)?;
+    needs.by_key.extend(own.into_iter().map(str::to_owned).zip(verdicts));
+    Ok(needs)
+}
+
+/// Judges `keys`, which `repository` has to show. If it is a view of all versions in a bucket, `merged` has the
+/// segments that others have replaced. Reads every tree if there are packs or segments among the keys.
 pub fn judge(
     repository: &Repository,
     kept: &Kept,
@@ -142,9 +154,10 @@ pub fn judge(
             }
             ObjectKind::Log => of_log(repository, kept, &own)?,
             ObjectKind::Epoch => own.iter().map(|key| of_epoch(key, &kept.visibility.epoch)).collect(),
+            ObjectKind::Decision if merged.is_some() => of_deleted_decisions(kept, &own),
             ObjectKind::Decision => of_decisions(kept, &own),
             ObjectKind::HostNote => of_notes(repository, kept, &own)?,
-            ObjectKind::Slot => of_slots(repository, keys, &own)?,
+            ObjectKind::Slot => of_slots(repository.client(), repository.config(), keys, &own)?,
             ObjectKind::Config
             | ObjectKind::Generation
             | ObjectKind::Session
@@ -207,6 +220,23 @@ fn of_decisions(kept: &Kept, keys: &[&str]) -> Vec<Need> {
     keys.iter().map(need).collect()
 }
 
+/// Readers do not see a decision behind a marker, so it is needed only if its return changes anything.
+fn of_deleted_decisions(kept: &Kept, keys: &[&str]) -> Vec<Need> {
+    let original = |key: &str| spare::original_of(key).unwrap_or(key).to_owned();
+    let hidden: HashSet<&str> = keys.iter().copied().collect();
+    let spent: HashSet<SnapshotId> = kept.spent_decisions().iter().map(|one| one.name).collect();
+    let all = &kept.visibility.decisions.all;
+    let stays = |one: &&Decision| {
+        !hidden.contains(forget::name_of(&one.name).as_str())
+            || one.kind != DecisionKind::Undo && !spent.contains(&one.name)
+    };
+    let staying: Vec<&Decision> = all.iter().filter(stays).collect();
+    let undoing = all.iter().filter(|undo| staying.iter().any(|other| undo.cancels(other).next().is_some()));
+    let needed: HashSet<String> =
+        undoing.chain(staying.iter().copied()).map(|one| forget::name_of(&one.name)).collect();
+    keys.iter().map(|key| needed_or_garbage(needed.contains(&original(key)))).collect()
+}
+
 fn of_notes(repository: &Repository, kept: &Kept, keys: &[&str]) -> Result<Vec<Need>, CollectError> {
     let spent = Notes::read(repository)?.spent(&kept.visibility.epoch.revoked);
     let spent: HashSet<&str> = spent.iter().map(Key::as_str).collect();
@@ -215,19 +245,17 @@ fn of_notes(repository: &Repository, kept: &Kept, keys: &[&str]) -> Result<Vec<N
 
 /// A slot that is out of sight, with no record of its removal, may have been deleted by hand to remove it.
 fn of_slots(
-    repository: &Repository,
+    client: &Client,
+    config: &Config,
     hidden: &BTreeSet<String>,
     keys: &[&str],
 ) -> Result<Vec<Need>, CollectError> {
-    let listed = repository.client().list(ObjectKind::Slot.prefix())?;
+    let listed = client.list(ObjectKind::Slot.prefix())?;
     let all = || listed.iter().map(|meta| meta.key.as_str());
-    let removed: BTreeSet<String> =
-        removal::remains(repository.client(), all()).into_values().flatten().collect();
+    let removed: BTreeSet<String> = removal::remains(client, all()).into_values().flatten().collect();
     let in_sight: HashSet<&str> = all().filter(|key| !hidden.contains(*key)).collect();
     let need = |key: &&str| match spare::original_of(key).unwrap_or(key) {
-        key if removed.contains(key) || rotate::is_outdated(key, repository.config().current()) => {
-            Need::Garbage
-        }
+        key if removed.contains(key) || rotate::is_outdated(key, config.current()) => Need::Garbage,
         key if key.ends_with(removal::SUFFIX) || !slots::is_removed(key, &in_sight) => Need::Needed,
         _ => Need::Unknown,
     };

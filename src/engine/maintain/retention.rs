@@ -11,6 +11,7 @@
 
 pub mod groups;
 pub mod interval;
+mod machines;
 pub mod order;
 
 use std::collections::{BTreeMap, HashSet};

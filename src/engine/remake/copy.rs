@@ -239,6 +239,7 @@ impl<'a> Copier<'a> {
         let mut lost = Losses::default();
         let before = self.copy_of(snapshot).map(|copy| (copy.snapshot.id, copy.snapshot.faults));
         let tags = self.copy_of(snapshot).map_or(&snapshot.tags, |copy| &copy.snapshot.tags).clone();
+        let dating = self.target.dating(source, snapshot)?;
         let made = self.target.commit(&snapshot.host, |place| {
             let reference = reference.as_ref().filter(|_| place.is_whole);
             let walk = Walk { reading, place, reuse };
@@ -257,6 +258,7 @@ impl<'a> Copier<'a> {
                 replaces: None,
                 tags: tags.clone(),
                 is_untrusted,
+                dating,
                 ..snapshot.clone()
             }))
         });

@@ -183,6 +183,7 @@ impl<'a> Rewriter<'a> {
         let tags = self.tags_of(old);
         let mut removed = Removed::default();
         let (mut twin, mut is_second) = (None, false);
+        let dating = self.target.dating(repository, old)?;
         let mut target = std::mem::replace(&mut self.target, Target::new(repository.clone(), self.context));
         let made = target.commit(&old.host, |place| {
             // Chunks that a failed attempt stored may have been deleted.
@@ -205,6 +206,7 @@ impl<'a> Rewriter<'a> {
                 origin,
                 replaces,
                 is_untrusted,
+                dating,
                 ..old.clone()
             };
             let is_twin = |one: &&Snapshot| {

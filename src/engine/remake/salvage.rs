@@ -111,7 +111,7 @@ impl<'a> Salvager<'a> {
         let repository = reading.repository.repository();
         let is_untrusted = !is_known(repository.client(), repository.keyring(), old);
         let (origin, replaces) = old.lineage(repository.id(), true);
-        let (mut lost, mut earlier) = (Losses::default(), None);
+        let (mut lost, mut earlier, dating) = (Losses::default(), None, target.dating(repository, old)?);
         let made = target.commit(&old.host, |place| {
             let walk = Walk { reading, place, reuse: Reuse::Intact(intact) };
             let (root, losses) = transfer(&walk, context, old, None)?;
@@ -128,7 +128,8 @@ impl<'a> Salvager<'a> {
             };
             earlier = snapshots.iter().find(is_same).map(|one| one.id);
             let (faults, attachments) = (old.faults + lost.count, with_losses(&old.attachments, &lost));
-            let new = Snapshot { root, faults, attachments, origin, replaces, is_untrusted, ..old.clone() };
+            let new =
+                Snapshot { root, faults, attachments, origin, replaces, is_untrusted, dating, ..old.clone() };
             Ok(Some(new).filter(|_| lost.count > 0 && earlier.is_none()))
         })?;
         let Some(new) = made.map(|new| new.id).or(earlier) else { return Ok(None) };

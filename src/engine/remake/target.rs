@@ -15,6 +15,8 @@ use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::chain::Chain;
+use crate::repo::snapshot::choose::SnapshotList;
+use crate::repo::snapshot::made::{Dates, Dating};
 use crate::repo::snapshot::session::{Session, until_valid};
 use crate::repo::validity::forget::{Decisions, New, decide};
 
@@ -22,6 +24,8 @@ pub struct Target<'a> {
     repository: Repository,
     context: &'a Context<'a>,
     opened: Option<Opened>,
+    /// The evidence for the dates of the originals.
+    dates: Option<Dates>,
 }
 
 /// A loaded index, with the epoch in which it was loaded.
@@ -44,7 +48,20 @@ pub struct Place<'t> {
 
 impl<'a> Target<'a> {
     pub fn new(repository: Repository, context: &'a Context<'a>) -> Self {
-        Self { repository, context, opened: None }
+        Self { repository, context, opened: None, dates: None }
+    }
+
+    /// The `dating` of a snapshot made from `original` in `source`. Its new record will have a new date.
+    pub fn dating(&mut self, source: &Repository, original: &Snapshot) -> Result<Dating, RemakeError> {
+        let dates = match &mut self.dates {
+            Some(dates) => dates,
+            none => {
+                let mut snapshot_list = SnapshotList::read(source.client(), source.keyring())?;
+                snapshot_list.read_dates(source.client(), source.keyring())?;
+                none.insert(snapshot_list.dates)
+            }
+        };
+        Ok(dates.carried(original))
     }
 
     /// Commits the snapshot that `make` returns, if there is one, and returns it as it was stored. Its

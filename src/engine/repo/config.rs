@@ -38,7 +38,6 @@ pub use crate::repo::config::fingerprint::Fingerprint;
 pub const FORMAT_VERSION: u32 = 1;
 pub const GENERATIONS_MAX: usize = 1000;
 const SIGN_CONTEXT: &str = "config";
-const SECOND: Duration = Duration::from_secs(1);
 
 /// 32 public bytes, written in JSON as 64 hexadecimal digits.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -298,10 +297,7 @@ impl Config {
         match (site, client.deleted_at(&config_key())) {
             (Site::Foreign(program), _) => ConfigError::Foreign { location, program },
             (Site::Occupied, _) => ConfigError::Occupied { location },
-            (_, Some(time)) => {
-                let (time, before) = (format::rfc3339(time), format::rfc3339(time.minus(SECOND)));
-                ConfigError::Deleted { location, time, before }
-            }
+            (_, Some(time)) => ConfigError::Deleted { location, time: format::rfc3339(time) },
             (Site::Remains { folder, objects }, None) => ConfigError::Missing { location, folder, objects },
             (Site::Unfinished { objects }, None) => {
                 ConfigError::Missing { location, folder: KEYS_PREFIX, objects }

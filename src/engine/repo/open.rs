@@ -136,6 +136,11 @@ impl Repository {
         Self { client: self.client.remembering(), ..self.clone() }
     }
 
+    /// The same repository, as another `client` shows it.
+    pub fn over(&self, client: Client) -> Self {
+        Self { client, ..self.clone() }
+    }
+
     pub fn config(&self) -> &Config {
         &self.config
     }
@@ -175,8 +180,9 @@ impl Repository {
         history_dir(&self.paths.state, self.id(), &self.client.location())
     }
 
+    /// This machine's [`Machine::identity`].
     pub fn machine_id(&self) -> Option<String> {
-        twins::own_id(&self.paths.state)
+        twins::own_identity(&self.paths.state)
     }
 
     /// This machine's identity, to be recorded in a snapshot taken at `now`.

@@ -4,6 +4,7 @@ pub mod attachment;
 pub mod chain;
 pub mod choose;
 pub mod clock;
+pub mod made;
 pub mod remembered;
 pub mod session;
 pub mod twins;
@@ -28,6 +29,8 @@ use crate::repo::keys::keyring::{KeyError, Keyring};
 use crate::repo::layout::host_for_key;
 use crate::repo::objects::record::{self, RecordError};
 use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::snapshot::made::Dating;
+use crate::repo::snapshot::twins::Tally;
 use crate::repo::tree::{ChunkList, encode_id, parse_id};
 use crate::repo::validity::forget::DecisionError;
 use crate::store::ObjectMeta;
@@ -58,6 +61,8 @@ pub struct Snapshot {
     pub time: Timestamp,
     /// When the snapshot was committed.
     pub finished: Timestamp,
+    #[serde(default, skip_serializing_if = "Dating::is_empty")]
+    pub dating: Dating,
     /// The configured job's name, if there is one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub job: Option<String>,
@@ -153,6 +158,12 @@ impl Snapshot {
         self.imported.as_ref().filter(|_| self.signer.as_ref().is_none_or(|by| by.role >= Role::Maintainer))
     }
 
+    /// True if a maintainer has made this snapshot from another one.
+    pub fn is_remade(&self) -> bool {
+        let is_believed = self.signer.as_ref().is_none_or(|signer| signer.role >= Role::Maintainer);
+        is_believed && (self.origin.is_some() || self.replaces.is_some())
+    }
+
     /// True if this snapshot has faults and was made from another, which may have fewer.
     pub fn is_incomplete_version(&self) -> bool {
         self.faults > 0 && self.believed_origin().is_some()
@@ -183,7 +194,7 @@ impl Snapshot {
 }
 
 /// The machine that made a snapshot.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Machine {
     pub id: String,
     /// When the machine made its first snapshot.
@@ -191,6 +202,11 @@ pub struct Machine {
     /// The original sequence number. Unlike `Snapshot::sequence`, it is preserved in copies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<u64>,
+    /// What its kernel calls it. The snapshot's host may come from a configuration that clones share.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub name: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tally: Option<Tally>,
 }
 
 /// Where an imported snapshot came from.
@@ -247,6 +263,9 @@ pub struct Statistics {
     pub files_new: u64,
     pub files_changed: u64,
     pub files_unmodified: u64,
+    /// Changed files with other contents, but the size and modification time that they had before.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub files_disguised: u64,
     pub dirs: u64,
     /// Links, pipes, sockets and devices.
     pub specials: u64,
@@ -267,6 +286,10 @@ pub struct Statistics {
     pub suspicion: Option<Suspicion>,
 }
 
+fn is_zero(count: &u64) -> bool {
+    *count == 0
+}
+
 /// How a backup differed from the earlier ones of its job, as after ransomware or the loss of a disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
@@ -275,6 +298,7 @@ pub enum Suspicion {
     ManyFiles,
     ManyBytes,
     Incompressible,
+    Disguised,
     /// A sign that only a later release knows.
     #[serde(other)]
     Other,
@@ -427,8 +451,9 @@ pub fn decode(
     if snapshot.schema != SCHEMA {
         return Err(damaged(format!("its schema is {:?}", snapshot.schema)));
     }
-    if snapshot.id != *id || host_for_key(&snapshot.host) != host || !certificate.allows_host(&snapshot.host)
-    {
+    // A share that ignores case lists a folder as it was first spelled.
+    let is_in_place = host_for_key(&snapshot.host).eq_ignore_ascii_case(host);
+    if snapshot.id != *id || !is_in_place || !certificate.allows_host(&snapshot.host) {
         return Err(damaged("it is stored under another name, or was signed by another host".into()));
     }
     if snapshot.root.read().is_none() {

@@ -122,7 +122,7 @@ impl ObjectKind {
         let vital = Traits { is_contested: true, has_spare: true, frees_room: true, ..plain };
         let unlocked = Traits { is_contested: true, locking: Locking::Never, ..plain };
         match self {
-            Self::Config => Traits { rank: Rank::Last, ..vital },
+            Self::Config => Traits { rank: Rank::Last, frees_room: false, ..vital },
             Self::Generation | Self::Slot => vital,
             Self::Pack => Traits { is_data: true, is_bulk: true, rank: Rank::Contents, ..plain },
             Self::Segment => Traits { rank: Rank::Index, ..plain },

@@ -20,13 +20,21 @@ use crate::store::key::{Key, check_prefix};
 use crate::store::vault::{ObjectVersion, on};
 use crate::store::{ObjectMeta, Store, StoreFuture};
 
-type Folder = BTreeMap<Key, ObjectVersion>;
+type Folder = BTreeMap<Key, Held>;
 
-/// A read-only view of a store at a past time.
+/// One version of an object, and the store that has it. A store without versions gives its only one.
+#[derive(Clone, Debug)]
+pub struct Held {
+    pub store: Arc<dyn Store>,
+    pub version: ObjectVersion,
+}
+
+/// A read-only view of a store at a past time, or of chosen versions.
 #[derive(Clone, Debug)]
 pub struct PastStore {
     inner: Arc<dyn Store>,
-    time: Timestamp,
+    /// `None` if the versions were chosen: then the folder without a name has them all.
+    time: Option<Timestamp>,
     shown: String,
     folders: Arc<Mutex<HashMap<String, Arc<OnceCell<Folder>>>>>,
 }
@@ -40,27 +48,35 @@ impl PastStore {
                 why: "`--as-of` needs an S3 bucket with versioning".into(),
             });
         }
-        Ok(Self { inner, time, shown, folders: Arc::default() })
+        Ok(Self { inner, time: Some(time), shown, folders: Arc::default() })
+    }
+
+    /// A view of the `chosen` versions, under the location of `inner`.
+    pub fn of(inner: Arc<dyn Store>, chosen: impl Iterator<Item = Held>) -> Self {
+        let all: Folder = chosen.map(|held| (held.version.key.clone(), held)).collect();
+        let folders = HashMap::from([(String::new(), Arc::new(OnceCell::from(all)))]);
+        Self { inner, time: None, shown: "an earlier time".into(), folders: Arc::new(Mutex::new(folders)) }
     }
 
     /// The cached listing of `folder`, which is empty (everything), a top-level folder or a single key.
     async fn folder(&self, folder: &str) -> Result<Arc<OnceCell<Folder>>, StoreError> {
+        let (folder, time) = self.time.map_or(("", Timestamp::default()), |time| (folder, time));
         let cell = {
             let mut folders = self.folders.lock().unwrap_or_else(PoisonError::into_inner);
             Arc::clone(folders.entry(folder.to_owned()).or_default())
         };
         let load = || async {
             let versions = on(&*self.inner, |vault| vault.versions(folder)).await?;
-            let shown = by_key(&versions).filter_map(|of_key| at(of_key, self.time));
-            Ok::<_, StoreError>(
-                shown.map(|version| (version.key.clone(), version.clone())).collect::<Folder>(),
-            )
+            let shown = by_key(&versions).filter_map(|of_key| at(of_key, time));
+            let held =
+                |version: &ObjectVersion| Held { store: Arc::clone(&self.inner), version: version.clone() };
+            Ok::<_, StoreError>(shown.map(|version| (version.key.clone(), held(version))).collect::<Folder>())
         };
         cell.get_or_try_init(load).await?;
         Ok(cell)
     }
 
-    async fn held(&self, key: &Key) -> Result<ObjectVersion, StoreError> {
+    async fn held(&self, key: &Key) -> Result<Held, StoreError> {
         let cell = self.folder(first_level(key.as_str())).await?;
         let held = cell.get().and_then(|folder| folder.get(key)).cloned();
         held.ok_or_else(|| StoreError::NotFound { location: self.location(), key: key.to_string() })
@@ -121,18 +137,21 @@ impl Store for PastStore {
 
     fn get_bounded<'a>(&'a self, key: &'a Key, max_bytes: u64) -> StoreFuture<'a, Bytes> {
         Box::pin(async move {
-            let held = self.held(key).await?;
+            let Held { store, version: held } = self.held(key).await?;
             if held.size > max_bytes {
                 let (location, key, size) = (self.location(), key.to_string(), held.size);
                 return Err(StoreError::TooLarge { location, key, size, max: max_bytes });
             }
-            on(&*self.inner, |vault| vault.get_version(key, &held.id, max_bytes)).await
+            match store.vault() {
+                Some(vault) => vault.get_version(key, &held.id, max_bytes).await,
+                None => store.get_bounded(key, max_bytes).await,
+            }
         })
     }
 
     fn get_range<'a>(&'a self, key: &'a Key, range: Range<u64>) -> StoreFuture<'a, Bytes> {
         Box::pin(async move {
-            let held = self.held(key).await?;
+            let Held { store, version: held } = self.held(key).await?;
             if range.start > range.end || range.end > held.size {
                 let (location, key, size) = (self.location(), key.to_string(), held.size);
                 return Err(StoreError::ShortRead { location, key, range, size });
@@ -140,12 +159,15 @@ impl Store for PastStore {
             if range.is_empty() {
                 return Ok(Bytes::new());
             }
-            on(&*self.inner, |vault| vault.get_version_range(key, &held.id, range)).await
+            match store.vault() {
+                Some(vault) => vault.get_version_range(key, &held.id, range).await,
+                None => store.get_range(key, range).await,
+            }
         })
     }
 
     fn stat<'a>(&'a self, key: &'a Key) -> StoreFuture<'a, ObjectMeta> {
-        Box::pin(async move { self.held(key).await.map(meta) })
+        Box::pin(async move { self.held(key).await.map(|held| meta(held.version)) })
     }
 
     fn list<'a>(&'a self, prefix: &'a str) -> StoreFuture<'a, Vec<ObjectMeta>> {
@@ -154,7 +176,7 @@ impl Store for PastStore {
             let cell = self.folder(first_level(prefix)).await?;
             let folder = cell.get().into_iter().flatten();
             let below = folder.filter(|(key, _)| key.as_str().starts_with(prefix));
-            Ok(below.map(|(_, held)| meta(held.clone())).collect())
+            Ok(below.map(|(_, held)| meta(held.version.clone())).collect())
         })
     }
 

@@ -232,7 +232,8 @@ fn links_planted_in_a_directory_lead_nowhere() {
         refused(client.stat(&key(name)).unwrap_err());
     }
     assert!(client.create(&key("index/leaf"), body("x")).is_err(), "a link is not written through");
-    assert_eq!(client.list("").unwrap(), [], "a link is no object");
+    refused(client.list("").unwrap_err());
+    assert_eq!(client.list("index/").unwrap()[0].size, 0, "a link is named, and not followed");
     client.delete(&key("index/leaf")).unwrap();
     assert_eq!(fs::read(outside.path().join("secret")).unwrap(), b"s");
     assert_eq!(fs::read_dir(outside.path()).unwrap().count(), 1, "nothing was written outside");
@@ -249,7 +250,7 @@ fn unfinished_writes_never_leave_through_a_planted_link() {
 }
 
 #[test]
-fn what_is_no_object_is_passed_over_by_listings() {
+fn listings_pass_over_foreign_names_and_show_what_stands_in_for_an_object() {
     let (root, client) = new_directory();
     client.create(&key("packs/00/a"), body("a")).unwrap();
     for name in ["a name", "packs/ü", "packs/00/x~"] {
@@ -259,7 +260,10 @@ fn what_is_no_object_is_passed_over_by_listings() {
     fs::write(root.path().join("lost+found/x"), "x").unwrap();
     let socket = std::os::unix::net::UnixListener::bind(root.path().join("packs/socket")).unwrap();
     let listed = client.list("").unwrap();
-    assert_eq!(listed.iter().map(|meta| meta.key.as_str()).collect::<Vec<_>>(), ["packs/00/a"]);
+    assert_eq!(
+        listed.iter().map(|meta| meta.key.as_str()).collect::<Vec<_>>(),
+        ["packs/00/a", "packs/socket"]
+    );
     assert!(matches!(client.get(&key("packs/socket")), Err(StoreError::Refused { .. })));
     drop(socket);
 }

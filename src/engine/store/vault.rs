@@ -187,10 +187,20 @@ mod tests {
 
     #[test]
     fn what_a_restore_needs_is_locked_and_what_comes_and_goes_is_not() {
-        let locked =
-            ["config", "keys/a.age", "packs/00/1", "index/1", "snapshots/h/1", "evidence/1", "runbooks/r/1"];
-        let free =
-            ["sessions/h/1", "epochs/00000001", "decisions/1", "probe/x/y", "packs", "other", "configs/x"];
+        let locked = [
+            "config",
+            "keys/a.age",
+            "packs/00/1",
+            "index/1",
+            "snapshots/h/1",
+            "evidence/1",
+            "runbooks/r/1",
+            "epochs/00000001",
+            "decisions/1",
+            "hosts/h/1",
+            "wal/1/2",
+        ];
+        let free = ["sessions/h/1", "probe/x/y", "packs", "other", "configs/x"];
         for (names, expected) in [(&locked[..], true), (&free[..], false)] {
             for name in names {
                 assert_eq!(is_locked_kind(&Key::new(*name).unwrap()), expected, "{name}");

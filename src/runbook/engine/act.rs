@@ -90,6 +90,7 @@ impl Engine<'_> {
             Action::Backup(_)
             | Action::Restore(_)
             | Action::Rescue(_)
+            | Action::Recover(_)
             | Action::Drill(_)
             | Action::Database(_)
             | Action::Plan(_) => self.lifeboat(step, path, &values),
@@ -166,7 +167,10 @@ impl Engine<'_> {
         invocation.output_max_bytes = Some(DOCUMENT_MAX_BYTES);
         let prepared = Prepared { invocation, stdin: None, secrets: Vec::new() };
         // The statuses for "partial", "late" and "degraded" are reported, but must not stop a recovery.
-        let done = self.command(step, &prepared, &[0, 3, 5, 6], OutputForm::Text);
+        // Nor must what `recover` has found lost for good.
+        let passing: &[_] =
+            if matches!(step.action, Action::Recover(_)) { &[0, 4, 6] } else { &[0, 3, 5, 6] };
+        let done = self.command(step, &prepared, passing, OutputForm::Text);
         Ok(match done {
             Done::Succeeded { output, status, by } => {
                 // The last line is the JSON result; earlier lines report progress.

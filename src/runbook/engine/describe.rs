@@ -30,6 +30,13 @@ pub fn lifeboat_words(action: &Action, values: &Value, text: Fill<'_>) -> Result
         Action::Backup(backup) => backup_words(backup, text),
         Action::Restore(restore) => restore_words(restore, text),
         Action::Rescue(rescue) => rescue_words(rescue, is_drill, text),
+        Action::Recover(recover) => {
+            let mut words = vec!["recover".to_owned(), "--if-versioned".into()];
+            let time = recover.as_of.as_ref().map(text).transpose()?.filter(|time| !time.is_empty());
+            words.extend(time.map(|time| format!("--as-of={time}")));
+            words.extend((!is_drill).then(|| "--apply".to_owned()));
+            Ok(words)
+        }
         Action::Drill(drill) => with_names("drill", &drill.names, text),
         Action::Database(database) => database_words(database, is_drill, text),
         Action::Plan(plan) => {
@@ -150,6 +157,7 @@ pub fn describe(step: &Step, values: &Value) -> Vec<String> {
         Action::Backup(_)
         | Action::Restore(_)
         | Action::Rescue(_)
+        | Action::Recover(_)
         | Action::Drill(_)
         | Action::Database(_)
         | Action::Plan(_) => {

@@ -254,6 +254,7 @@ fn sources(step: &Step) -> Vec<Source<'_>> {
             let optional = rescue.before.iter().chain(&rescue.repository);
             templates.extend(rescue.names.iter().chain(optional).chain([&rescue.target]));
         }
+        Action::Recover(recover) => templates.extend(recover.as_of.iter().chain(&recover.repository)),
         Action::Drill(drill) => templates.extend(drill.names.iter().chain(&drill.repository)),
         Action::Database(database) => {
             let optional =

@@ -22,6 +22,7 @@ pub enum Action {
     Backup(Backup),
     Restore(Restore),
     Rescue(Rescue),
+    Recover(Recover),
     Drill(Rehearsal),
     Database(Database),
     Plan(Plan),
@@ -44,6 +45,7 @@ impl Action {
             Action::Backup(_) => "backup",
             Action::Restore(_) => "restore",
             Action::Rescue(_) => "rescue",
+            Action::Recover(_) => "recover",
             Action::Drill(_) => "drill",
             Action::Database(_) => "database",
             Action::Plan(_) => "plan",
@@ -59,6 +61,7 @@ impl Action {
             Action::Backup(Backup { repository, .. })
             | Action::Restore(Restore { repository, .. })
             | Action::Rescue(Rescue { repository, .. })
+            | Action::Recover(Recover { repository, .. })
             | Action::Drill(Rehearsal { repository, .. })
             | Action::Database(Database { repository, .. }) => repository.as_ref(),
             _ => None,
@@ -272,6 +275,14 @@ pub struct Restore {
     pub delete: bool,
     /// Trust snapshots whose key has been removed.
     pub trusted: bool,
+    /// Overrides the run's repository.
+    pub repository: Option<Template>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Recover {
+    /// What was forgotten until this time stays so.
+    pub as_of: Option<Template>,
     /// Overrides the run's repository.
     pub repository: Option<Template>,
 }

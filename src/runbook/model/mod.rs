@@ -17,8 +17,8 @@ use crate::runbook::expr::{Expression, Template};
 
 pub use crate::runbook::model::action::{
     Action, Approval, Asking, Backup, Choice, Command, Condition, Database, EvidenceForm, Executable, Http,
-    HttpCall, Manual, Nested, Notify, OnTimeout, OutputForm, Plan, Program, Rehearsal, Rescue, Restore,
-    Setting, Wait,
+    HttpCall, Manual, Nested, Notify, OnTimeout, OutputForm, Plan, Program, Recover, Rehearsal, Rescue,
+    Restore, Setting, Wait,
 };
 
 /// The required value of a runbook's `schema` key.

@@ -9,7 +9,7 @@ use crate::runbook::expr::Template;
 use crate::runbook::model::{
     Action, Approval, Asking, Backup, Choice, Command, Condition, Database, Drill, EvidenceForm, Executable,
     Http, HttpCall, Manual, Named, Nested, Notify, OnFailure, OnTimeout, OutputForm, Phase, Plan, Program,
-    Rehearsal, Rescue, Restore, Retry, Setting, Step, Wait,
+    Recover, Rehearsal, Rescue, Restore, Retry, Setting, Step, Wait,
 };
 use crate::runbook::read::reader::{Table, entry_template};
 use crate::runbook::read::templates;
@@ -102,6 +102,10 @@ fn action(
             before: table.template("before"),
             target: text("target"),
             trusted: table.bool("trusted").unwrap_or(false),
+            repository: table.template("repository"),
+        }),
+        "recover" => Action::Recover(Recover {
+            as_of: table.template("as_of"),
             repository: table.template("repository"),
         }),
         "drill" => rehearsal(table),

@@ -87,7 +87,7 @@ fn a_writer_neither_speaks_for_another_host_nor_silences_any() {
         (stolen.client(), stolen.keyring(), Timestamp { seconds: 1 << 32, nanos: 0 });
     let duty =
         Duty { name: "files".into(), rpo_seconds: Some(u64::MAX), dropped: Some(time), ..Duty::default() };
-    let retired = Body::Mark(Mark { deed: Deed::Retire, job: None, time, until: None, reason: None });
+    let retired = Body::Mark(Mark::new(Deed::Retire, time));
     let lies =
         [("victim", Body::Statement { jobs: vec![duty] }), ("victim", retired.clone()), ("thief", retired)];
     for (number, (host, body)) in lies.iter().enumerate() {

@@ -77,7 +77,9 @@ pub fn keep(
     drill.summary = summary(drill);
     let envelope = evidence::sign(repository, drill)?;
     let file = saved::put(state_dir, drill, &envelope)?;
-    if let Err(error) = evidence::publish(repository, drill, &envelope) {
+    if context.global.as_of.is_some() {
+        context.output.note("the evidence is kept on this machine only, because --as-of changes nothing");
+    } else if let Err(error) = evidence::publish(repository, drill, &envelope) {
         let failure = Failure::from(&error);
         let told = escape::text(failure.message());
         context.output.warn(&format!("the evidence is kept on this machine only: {told}"));

@@ -33,7 +33,6 @@ use crate::repo::open::{LocalPaths, Repository};
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::{SnapshotList, series};
-use crate::repo::snapshot::twins;
 use crate::rescue;
 use crate::rescue::record::Rehearsal;
 use crate::rescue::whole::{is_selected, name_of};
@@ -117,7 +116,7 @@ fn of_other_machines(subjects: &[Subject], repository: &Repository, context: &Co
     let name = |subject: &Subject| {
         let Subject::Snapshot(snapshot) = subject else { return None };
         let ids = snapshot.machine.as_ref().zip(own.as_ref());
-        let is_own = ids.is_some_and(|(machine, own)| twins::is_same(&machine.id, own));
+        let is_own = ids.is_some_and(|(machine, own)| machine.is(own));
         (!is_own && !names.contains(&snapshot.host)).then(|| name_of(snapshot))
     };
     subjects.iter().filter_map(name).collect()

@@ -17,13 +17,13 @@ use crate::cli::settings::retention::RetentionSettings;
 use crate::cli::values::parse_snapshot;
 use crate::maintain::retention::groups::{Group, group};
 use crate::maintain::retention::{Policy, Verdict, simulate, usual_gap};
+use crate::repo::hosts::members;
 use crate::repo::open::Repository;
 use crate::repo::read::damage;
 use crate::repo::snapshot;
 use crate::repo::snapshot::choose::name::Filter;
 use crate::repo::snapshot::choose::{Chosen, choose};
 use crate::repo::snapshot::clock;
-use crate::repo::snapshot::twins;
 use crate::repo::validity::visible;
 use crate::repo::validity::visible::Visibility;
 use crate::schedule::calendar::{Calendar, FORGET_DAILY};
@@ -195,7 +195,7 @@ pub fn plan(
     let (client, keyring) = (repository.client(), repository.keyring());
     let (known, listed) = client.beside(|| damage::load(repository), || visible::list(client, keyring));
     let listed = listed?;
-    let readable: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
+    let mut readable: Vec<_> = listed.into_iter().filter_map(|entry| entry.snapshot.ok()).collect();
     check_hosts(&args.host, &readable)?;
     let tags: BTreeSet<String> = readable.iter().flat_map(|snapshot| snapshot.tags.clone()).collect();
     let clock = clock::ahead(now, readable.iter().map(|snapshot| snapshot.time));
@@ -203,6 +203,9 @@ pub fn plan(
     let collected = Visibility::read(client, keyring)?;
     let ever_protected = collected.decisions.protected(Timestamp::default());
     let has_expired = |id| ever_protected.contains_key(&id) && !protected.contains(&id);
+    if args.host.is_empty() {
+        members::follow_renames(repository, &mut readable, &collected.epoch.revoked)?;
+    }
     let groups = group(readable, &collected, repository.id());
     let first = if let Wanted::Jobs(jobs) = wanted { jobs.first().map(|(_, job)| *job) } else { None };
     let others = Others::read(context, (repository, first), &groups)?;
@@ -297,7 +300,7 @@ fn is_covered(group: &Group, job: &JobSettings, own_host: &str, repository: &Rep
     let own_id = repository.machine_id();
     let is_own = |one: &snapshot::Snapshot| {
         let ids = one.machine.as_ref().zip(own_id.as_ref());
-        one.twin.is_none() || ids.is_some_and(|(machine, own)| twins::is_same(&machine.id, own))
+        one.twin.is_none() || ids.is_some_and(|(machine, own)| machine.is(own))
     };
     group.host == job.host.as_deref().unwrap_or(own_host) && group.snapshots.iter().any(is_own)
 }

@@ -3,14 +3,19 @@
 //! Skipping a host is normal if each host applies its own policy. Otherwise the repository grows without
 //! limit, so `forget` raises an alarm until `retention_hosts` says which hosts are meant.
 
+use std::collections::BTreeMap;
+
 use crate::base::role::Role;
+use crate::base::time::Clock as _;
 use crate::cli::commands::forget::plan::GroupPlan;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::notifying::{self, Activity};
 use crate::cli::settings::model::Job;
+use crate::cli::settings::model::JobSettings;
 use crate::maintain::retention::groups::Group;
 use crate::notify::event::Outcome;
+use crate::sys::clock::SystemClock;
 use crate::text::escape;
 
 /// Returns false if the job lacks `retention_hosts`, and either skipped a writer or skipped every host.
@@ -48,6 +53,36 @@ pub fn report(
         }
     }
     Ok(!needs_hosts)
+}
+
+/// Returns false if a policy has met machines that cannot be told apart, and so keeps more than it says.
+pub fn report_clones(
+    plans: &[GroupPlan],
+    job: Option<&JobSettings>,
+    notifies: bool,
+    context: &Context,
+) -> Result<bool, Failure> {
+    let (prune, now) = (Activity::of_repository("prune", &context.repository(job)?), SystemClock.now());
+    let mut hosts: BTreeMap<&str, bool> = BTreeMap::new();
+    plans.iter().for_each(|plan| *hosts.entry(&plan.group.title).or_default() |= plan.group.has_clones(now));
+    for (host, has_clones) in &hosts {
+        let says = if *has_clones { "cannot tell machines apart" } else { "can tell machines apart" };
+        let activity =
+            Activity { matter: Some(format!("clones/{host}")), says: Some(says.into()), ..prune.clone() };
+        let text = format!(
+            "several machines back up as {host} with the same name and id, or one was set back; the snapshots of \
+             each stay; give every clone a host name or an /etc/machine-id of its own"
+        );
+        if *has_clones {
+            context.output.warning(&text);
+        }
+        match (notifies, has_clones) {
+            (true, true) => notifying::tell(context, &activity, Outcome::Partial, &text),
+            (true, false) => notifying::resolve(context, &activity, None),
+            (false, _) => {}
+        }
+    }
+    Ok(!hosts.values().any(|has_clones| *has_clones))
 }
 
 /// True if the host last used a writer's key, which cannot forget snapshots.

@@ -1,32 +1,36 @@
-//! `lifeboat host retire`, `pause` and `resume`: a maintainer's signed word on whether a job is watched.
+//! `lifeboat host retire`, `pause`, `resume` and `rename`: a maintainer's signed word on whether a job is watched.
 
 use crate::base::role::Role;
-use crate::base::time::{Clock as _, Timestamp};
 use crate::cli::commands::host::MarkArgs;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
 use crate::cli::{health, opening, replicas};
 use crate::health::roster::{Entry, State, host_name};
 use crate::repo::hosts::notes::{self, Body, Deed, Mark};
+use crate::repo::snapshot::twins;
 use crate::schema::mistake::nearest;
-use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
-/// A host, or one of its jobs.
+/// A host, one of the machines that have its name, or one of their jobs.
 struct Subject<'a> {
     name: &'a str,
     host: &'a str,
+    machine: Option<String>,
     job: Option<&'a str>,
 }
 
 impl Subject<'_> {
     fn covers(&self, entry: &Entry) -> bool {
-        host_name(&entry.host) == self.host && self.job.is_none_or(|job| job == entry.job)
+        let own = entry.series.as_ref().and_then(|series| series.machine.as_ref());
+        let is_machine =
+            self.machine.as_ref().is_none_or(|one| own.is_some_and(|own| twins::is_same(own, one)));
+        host_name(&entry.host) == self.host && is_machine && self.job.is_none_or(|job| job == entry.job)
     }
 }
 
-pub fn run(args: &MarkArgs, deed: Deed, until: Option<Timestamp>, context: &Context) -> CommandResult {
-    let now = SystemClock.now();
+/// Writes `meant` for each name of `args`.
+pub fn run(args: &MarkArgs, meant: &Mark, context: &Context) -> CommandResult {
+    let Mark { deed, until, time: now, .. } = *meant;
     if until.is_some_and(|until| until <= now) {
         return Err(Failure::usage("this pause would already have ended").hint("give a time in the future"));
     }
@@ -38,12 +42,12 @@ pub fn run(args: &MarkArgs, deed: Deed, until: Option<Timestamp>, context: &Cont
     let mut changed: Vec<&str> = Vec::new();
     for subject in &subjects {
         let marks = seen.members.iter().filter(|one| one.host == subject.host).flat_map(|one| &one.marks);
-        let last = marks.into_iter().find(|mark| mark.job.as_deref() == subject.job);
-        let mark =
-            Mark { deed, job: subject.job.map(str::to_owned), time: now, until, reason: args.reason.clone() };
+        let (machine, job) = (subject.machine.clone(), subject.job.map(str::to_owned));
+        let mark = Mark { machine, job, reason: args.reason.clone(), ..meant.clone() };
+        let last = marks.into_iter().find(|last| last.subject() == mark.subject());
         if !repeats(&mark, last, roster.iter().filter(|entry| subject.covers(entry))) {
             let earlier = notes::list(client, Some(subject.host))?;
-            notes::write(client, repository.keyring(), (subject.host, &earlier), &Body::Mark(mark), now)?;
+            notes::write(client, repository.keyring(), (subject.host, &earlier), &Body::of(mark), now)?;
             changed.push(subject.name);
         }
     }
@@ -51,16 +55,29 @@ pub fn run(args: &MarkArgs, deed: Deed, until: Option<Timestamp>, context: &Cont
     let roster = health::knowledge(context, false)?.roster(&seen);
     let (schema, names) = ("lifeboat.host-mark/1", &args.names);
     context.output.report(&object! { schema, deed, names, until, changed: &changed }, || {
-        subjects.iter().map(|subject| told(subject, deed, until, &roster)).collect()
+        subjects.iter().map(|subject| told(subject, meant, &roster)).collect()
     })?;
+    let has_key = |host: &str| seen.members.iter().any(|one| one.host == host && one.key_since.is_some());
+    if let Some(new) = meant.renamed_to.as_ref().filter(|new| has_key(subjects[0].host) && !has_key(new)) {
+        context.output.note(&format!(
+            "its key signs only the old name; next: lifeboat host add {}",
+            escape::shell(new)
+        ));
+    }
     Ok(replicas::ended(context, client))
 }
 
 /// Refuses a name that is not on the roster: a typo must not look like a retirement.
 fn subject<'a>(name: &'a str, roster: &[Entry]) -> Result<Subject<'a>, Failure> {
     let (host, job) = name.split_once('/').map_or((name, None), |(host, job)| (host, Some(job)));
-    let subject = Subject { name, host, job };
-    if roster.iter().any(|entry| subject.covers(entry)) {
+    let is_machine = host_name(host) != host;
+    let series = roster
+        .iter()
+        .filter(|entry| is_machine && entry.host == host)
+        .find_map(|entry| entry.series.as_ref());
+    let subject =
+        Subject { name, host: host_name(host), machine: series.and_then(|one| one.machine.clone()), job };
+    if is_machine == subject.machine.is_some() && roster.iter().any(|entry| subject.covers(entry)) {
         return Ok(subject);
     }
     let spell = |entry: &Entry| match job {
@@ -85,11 +102,14 @@ fn repeats<'a>(mark: &Mark, last: Option<&Mark>, mut entries: impl Iterator<Item
 }
 
 /// One line on how `subject` stands now.
-fn told(subject: &Subject<'_>, deed: Deed, until: Option<Timestamp>, roster: &[Entry]) -> String {
+fn told(subject: &Subject<'_>, mark: &Mark, roster: &[Entry]) -> String {
     let entries = roster.iter().filter(|entry| subject.covers(entry));
     let rests: Vec<String> =
         entries.filter_map(|entry| Some(format!("{}: {}", entry.job, entry.rest.as_ref()?))).collect();
-    let state = match (deed, until) {
+    let state = match (mark.deed, mark.until) {
+        _ if mark.renamed_to.is_some() => {
+            format!("goes on as {}", mark.renamed_to.as_deref().unwrap_or_default())
+        }
         (Deed::Retire, _) => "is retired; its snapshots stay".to_owned(),
         (Deed::Pause, Some(until)) => format!("is paused until {}", format::timestamp(until)),
         _ if rests.is_empty() => "is watched".to_owned(),

@@ -15,6 +15,8 @@ use crate::cli::replicas;
 use crate::cli::secrets::PassphraseSource;
 use crate::repo::config::Config;
 use crate::repo::early::{self, SigningKeys};
+use crate::repo::hosts::members;
+use crate::repo::hosts::notes::Deed;
 use crate::repo::keys::certificate::ANY_HOST;
 use crate::repo::keys::revoke::revoke;
 use crate::repo::keys::rotate;
@@ -97,6 +99,14 @@ pub fn remove(args: &RemoveArgs, context: &Context) -> CommandResult {
         let listed = || snapshot::list_all(client, keyring).map_err(Failure::from);
         keys = early::signing_keys(&repository, &names, listed)?;
         let _lock = opening::lock_epochs(&repository)?;
+        for (host, mark) in members::adopt_marks(&repository, &keys.known, SystemClock.now())? {
+            if mark.deed == Deed::Retire || mark.until > Some(SystemClock.now()) {
+                let name = escape::shell(&mark.job.map_or(host.clone(), |job| format!("{host}/{job}")));
+                context.output.note(&format!(
+                    "this key has silenced {name}, which stays so; to undo that: lifeboat host resume {name}"
+                ));
+            }
+        }
         snapshots = revoke(client, keyring, repository.config(), &keys.known, SystemClock.now())?;
     }
     let (mut removed, mut spoiled): (Vec<String>, Vec<Affected>) = (Vec::new(), Vec::new());

@@ -1,18 +1,24 @@
 //! `lifeboat lock sweep`: permanently deletes versions that were hidden long ago.
 
-use std::time::Duration;
-
 use serde::Serialize;
 
 use crate::base::error_kind::ErrorKind;
+use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::commands::lock::SweepArgs;
-use crate::cli::context::Context;
+use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::{CommandResult, Failure, Outcome};
-use crate::cli::locks;
+use crate::cli::stranger::Stranger;
+use crate::cli::{locks, opening};
+use crate::maintain::collect::replicas;
 use crate::maintain::lock::extend::ObjectFailure;
-use crate::maintain::lock::sweep::{self, Swept};
-use crate::maintain::lock::{self, LockError, Place};
+use crate::maintain::lock::{self, Place};
+use crate::maintain::recover::Request;
+use crate::maintain::recover::history::History;
+use crate::maintain::recover::survey::Survey;
+use crate::maintain::recover::sweep::{self, Ages, SweepPlan, Swept};
+use crate::repo::census::clearance::Revoked;
+use crate::repo::census::take;
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
 
@@ -33,16 +39,10 @@ struct Row {
 pub fn run(args: &SweepArgs, context: &Context) -> CommandResult {
     let choice = context.repository(None)?;
     let places = locks::places(context, &choice)?;
-    let versioned: Vec<&Place> =
-        places.iter().filter(|place| place.client.store().vault().is_some()).collect();
-    if versioned.is_empty() {
+    if !places.iter().any(|place| place.client.store().vault().is_some()) {
         return Err(Failure::usage("no store of this repository keeps versions: there is nothing to sweep"));
     }
-    let mut rows = Vec::new();
-    for place in versioned {
-        let keep = locks::ages(None, &choice, &places).evidence;
-        rows.push(sweep_one(args, context, place, keep)?);
-    }
+    let rows = sweep_all(args, context, &choice, places)?;
     let failed = rows.iter().any(|row| !row.failures.is_empty());
     if context.output.json {
         context.output.document(&object! {
@@ -60,23 +60,49 @@ pub fn run(args: &SweepArgs, context: &Context) -> CommandResult {
     Ok(if failed { Outcome::Told(ErrorKind::Failed) } else { Outcome::Done })
 }
 
-fn sweep_one(
+fn sweep_all(
     args: &SweepArgs,
     context: &Context,
-    place: &Place,
-    keep_evidence: Duration,
-) -> Result<Row, LockError> {
-    let plan = sweep::plan(place, args.older_than, keep_evidence, SystemClock.now())?;
-    let swept = if args.dry_run {
-        Swept { versions: plan.versions, bytes: plan.bytes, ..Swept::default() }
-    } else {
-        let progress = context.output.progress();
-        let interrupt = context.interrupt().map_err(|_| LockError::Interrupted)?;
-        let swept = sweep::execute(place, &plan, &lock::Context { monitor: &progress, interrupt });
-        progress.finish();
-        swept?
+    choice: &RepositoryChoice,
+    places: Vec<Place>,
+) -> Result<Vec<Row>, Failure> {
+    const DOING: &str = "destroying old versions";
+    let repository = opening::changing(context, None, Role::Maintainer, DOING)?;
+    repository.keyring().need_newest()?;
+    replicas::demand_all(repository.client())?;
+    let clearance = take::now(&repository)?
+        .clearance(Revoked::Keep)
+        .map_err(|_| refusal("a snapshot is lost or unreadable"))?;
+    let ages = Ages { hidden: args.older_than, evidence: locks::ages(None, choice, &places).evidence };
+    let progress = context.output.progress();
+    let working = lock::Context { monitor: &progress, interrupt: context.interrupt()? };
+    let stranger = Stranger::with_key_of(context, choice, &repository)?;
+    let request =
+        Request { pinned: Some(repository.config().fingerprint().to_string()), ..Request::default() };
+    let (survey, _) = Survey::take(History::read(places, None)?, &request, &stranger, &working)?;
+    let opened = survey.opened.as_ref().ok_or_else(|| refusal("a rotation of the keys is hidden"))?;
+    let plans = sweep::plan((&survey, opened), ages, SystemClock.now(), &working)?;
+    if let Some(key) = plans.iter().flat_map(SweepPlan::lost).next() {
+        return Err(refusal(&format!("{key} was deleted or overwritten, and may be needed")));
+    }
+    let versioned =
+        survey.history.places.iter().zip(&plans).filter(|(place, _)| place.client.store().vault().is_some());
+    let sweep = |(place, plan): (&Place, &SweepPlan)| {
+        let foreseen = Swept { versions: plan.versions, bytes: plan.bytes, ..Swept::default() };
+        Ok(row(place, plan, if args.dry_run { foreseen } else { plan.execute(place, &clearance, &working)? }))
     };
-    Ok(Row {
+    let rows = versioned.map(sweep).collect();
+    progress.finish();
+    rows
+}
+
+fn refusal(why: &str) -> Failure {
+    Failure::new(ErrorKind::Damage, format!("no version was destroyed, because {why}"))
+        .hint("`lifeboat recover` shows what can be brought back, and `lifeboat check` what is lost")
+}
+
+fn row(place: &Place, plan: &SweepPlan, swept: Swept) -> Row {
+    Row {
         name: place.name.clone(),
         location: place.client.location(),
         versions: swept.versions,
@@ -87,7 +113,7 @@ fn sweep_one(
         overwritten: plan.overwritten.iter().map(ToString::to_string).collect(),
         deleted: plan.deleted.iter().map(ToString::to_string).collect(),
         failures: swept.troubles,
-    })
+    }
 }
 
 /// Explains why versions are kept: an overwritten object, or deleted evidence or runbooks, may indicate an

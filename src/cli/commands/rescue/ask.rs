@@ -1,10 +1,13 @@
 //! The two questions of a rescue: which hosts are lost, and where to restore them.
 
+use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 use std::path::{Component, Path, PathBuf};
 
+use crate::base::error_kind::ErrorKind;
 use crate::base::moment;
 use crate::base::time::Clock as _;
+use crate::base::time::Timestamp;
 use crate::cli::choosing::own_host;
 use crate::cli::commands::rescue::Args;
 use crate::cli::context::Context;
@@ -12,6 +15,7 @@ use crate::cli::exit::Failure;
 use crate::cli::missing_jobs::{Missing, is_named, missing};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::{Skipped, misdating, series};
 use crate::repo::snapshot::choose::{SnapshotList, host_of};
 use crate::repo::snapshot::twins;
 use crate::rescue::context::root_of;
@@ -45,17 +49,30 @@ pub fn ask(
     if let Some(damage) = snapshot_list.damage(|_| true) {
         context.skip(&damage);
     }
-    if let Some(text) = &args.before {
-        let time = moment::parse(text, now).map_err(Failure::usage)?;
-        snapshot_list.snapshots.retain(|snapshot| snapshot.time <= time.last);
-        twins::distinguish(snapshot_list.snapshots.iter_mut());
+    let typed =
+        args.before.as_ref().map(|text| moment::parse(text, now).map_err(Failure::usage)).transpose()?;
+    let mut doubts = Vec::new();
+    if let Some(time) = typed.map(|time| time.last).or(begun.and_then(|rescue| rescue.before)) {
+        snapshot_list.read_dates(repository.client(), repository.keyring())?;
+        doubts = leave_later(&mut snapshot_list, time);
     }
+    let tell = |names: &[String]| {
+        let is_asked = |one: &Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
+        for Doubt { text, has_earlier, .. } in doubts.iter().filter(|doubt| is_asked(&doubt.snapshot)) {
+            if *has_earlier {
+                context.output.warning(text);
+            } else {
+                context.skip(&Skipped { text: text.clone(), kind: ErrorKind::Partial });
+            }
+        }
+    };
     snapshot_list.wrong_dates(now).iter().for_each(|warning| context.output.warn(warning));
     if let Some(rescue) = begun {
         snapshot_list.snapshots.retain(|snapshot| snapshot.time <= rescue.until);
         // Disambiguate the hosts again, so that they get the same names as when the rescue began.
         twins::distinguish(snapshot_list.snapshots.iter_mut());
         let (names, target) = (rescue.names.clone(), rescue.target.clone());
+        tell(&names);
         let missing = missing_of(&names, context, repository, &snapshot_list)?;
         return Ok(Asked { snapshot_list, missing, names, target });
     }
@@ -112,8 +129,38 @@ pub fn ask(
             "imported snapshots are passed over where a host has its own; `lifeboat restore` reads them",
         );
     }
+    tell(&names);
     let missing = missing_of(&names, context, repository, &snapshot_list)?;
     Ok(Asked { snapshot_list, missing, names, target })
+}
+
+/// A job's newest snapshot until the time of `--before`, if the evidence speaks against its date.
+struct Doubt {
+    snapshot: Snapshot,
+    text: String,
+    /// True if an earlier snapshot of the job takes its place.
+    has_earlier: bool,
+}
+
+/// Leaves the snapshots that were complete at `time`. A host without any keeps those that claim to be that old.
+fn leave_later(snapshot_list: &mut SnapshotList, time: Timestamp) -> Vec<Doubt> {
+    let SnapshotList { snapshots, dates, .. } = snapshot_list;
+    snapshots.retain(|snapshot| snapshot.time <= time);
+    let is_proven = |one: &Snapshot| dates.complete(one).time <= time;
+    // It goes by hosts, because a thief can make a snapshot look like another machine's, or another job's.
+    let proven = || snapshots.iter().filter(|one| is_proven(one));
+    let hosts: BTreeSet<String> = proven().map(|one| one.host.clone()).collect();
+    let jobs: BTreeSet<String> = proven().map(series).collect();
+    let newest: BTreeMap<String, &Snapshot> = snapshots.iter().map(|one| (series(one), one)).collect();
+    let doubt = |(job, one): (String, &Snapshot)| Doubt {
+        snapshot: one.clone(),
+        text: misdating(one, dates.complete(one), hosts.contains(&one.host)),
+        has_earlier: jobs.contains(&job),
+    };
+    let doubts = newest.into_iter().filter(|(_, one)| !is_proven(one)).map(doubt).collect();
+    snapshots.retain(|one| is_proven(one) || !hosts.contains(&one.host));
+    twins::distinguish(snapshots.iter_mut());
+    doubts
 }
 
 /// Jobs selected by `names` that have no backup.

@@ -268,9 +268,13 @@ impl<'c> Assembler<'_, '_, 'c> {
     fn resolve_file(&mut self, slot: Slot, entry: Entry) -> Result<(), BackupError> {
         if let Some(old) = self.files.previous.remove(&slot)
             && let Ok(old) = decode_entry(old, 1)
-            && (Entry { hardlink: entry.hardlink, ..old }) == entry
         {
-            self.context.notes.read_the_same();
+            let are_whole = old.fault.is_none() && entry.fault.is_none() && old.kind == entry.kind;
+            if are_whole && (old.size, old.mtime) == (entry.size, entry.mtime) && old.chunks != entry.chunks {
+                self.context.notes.disguised();
+            } else if (Entry { hardlink: entry.hardlink, ..old }) == entry {
+                self.context.notes.read_the_same();
+            }
         }
         self.resolve(slot, EntryState::Fresh(Box::new(entry)))
     }

@@ -187,7 +187,11 @@ impl CheckReport {
         let follows = |key: &String| self.successors.iter().any(|(lost, next)| lost == object && next == key);
         let remedy = Remedy::accept(object);
         let is_meant = |one: &&Finding| {
-            one.object == object || one.remedy == remedy || one.code == "chain-gap" && follows(&one.object)
+            let is_below = object.ends_with('/') && one.object.starts_with(object);
+            one.object == object
+                || one.remedy == remedy
+                || one.code == "chain-gap" && follows(&one.object)
+                || one.code == "snapshot-unlisted" && is_below
         };
         for finding in self.findings.iter().filter(is_meant) {
             let parts = self.known.accepted.entry(finding.key()).or_default();
@@ -232,7 +236,7 @@ impl CheckReport {
         ];
         let lost = parts.iter().filter(|(count, ..)| *count > 0);
         let lost: Vec<String> = lost.map(|(count, one, many)| format::counted(*count, one, many)).collect();
-        if lost.is_empty() && self.findings.iter().any(|one| one.code == "no-snapshot") {
+        if self.findings.iter().any(|one| one.code == "no-snapshot") {
             return "nothing can be restored".into();
         }
         if lost.is_empty() { "no file loses contents".into() } else { lost.join(", ") }

@@ -17,7 +17,6 @@ pub mod ledger;
 pub mod references;
 pub mod renew;
 pub mod scope;
-pub mod sweep;
 pub mod versions;
 pub mod windows;
 

@@ -1,4 +1,4 @@
-//! Tests of locks on the fake server: renewals, audits, and sweeps.
+//! Tests of locks on the fake server: renewals and audits.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use crate::maintain::lock::extend::{self, ExtendPlan};
 use crate::maintain::lock::ledger::Ledger;
 use crate::maintain::lock::references::References;
 use crate::maintain::lock::versions::{self, HiddenObjects};
-use crate::maintain::lock::{Context, Place, load_index, scope, sweep};
+use crate::maintain::lock::{Context, Place, load_index, scope};
 use crate::pack::reader::pack_name;
 use crate::repo::census::kept::Kept;
 use crate::repo::census::take;
@@ -165,44 +165,6 @@ fn what_every_snapshot_needs_is_found_by_listings() {
 }
 
 #[test]
-fn a_sweep_takes_what_was_hidden_long_ago_and_is_free_and_nothing_comes_to_light() {
-    let fake = Fake::locking();
-    let place = place(fake.store(LOCK));
-    let interrupt = Interrupt::default();
-    let context = Context { monitor: &Silent, interrupt: &interrupt };
-    let month = Duration::from_secs(30 * 86_400);
-    for name in ["packs/00/old", "sessions/old", "index/kept", "sessions/young"] {
-        put(&place, name);
-    }
-    put(&place, "config");
-    place.client.put(&key("config"), Bytes::from_static(b"second")).unwrap();
-    place.client.delete(&key("packs/00/old")).unwrap();
-    place.client.delete(&key("sessions/old")).unwrap();
-    let sweep = |expected: (u64, u64, u64)| {
-        let plan = sweep::plan(&place, month, QUESTION.keep_evidence, fake.time()).unwrap();
-        let swept = sweep::execute(&place, &plan, &context).unwrap();
-        assert_eq!((swept.versions, swept.markers, swept.locked), expected, "{swept:?} {plan:?}");
-    };
-    sweep((0, 0, 0));
-    fake.pass(5 * DAY);
-    renew(&fake, &place, &[key("index/kept")], &mut Ledger::default());
-    // A pack whose lock was renewed for longer than it stays hidden.
-    place.client.create(&key("packs/00/locked"), Bytes::from_static(b"body")).unwrap();
-    let forever = Retention { mode: LockMode::Governance, until: in_days(&fake, 100).unwrap() };
-    place.client.finish(place.vault().unwrap().retain(&key("packs/00/locked"), forever)).unwrap();
-    place.client.delete(&key("packs/00/locked")).unwrap();
-    fake.pass(31 * DAY);
-    place.client.delete(&key("sessions/young")).unwrap();
-    sweep((3, 2, 1));
-    let names: Vec<String> = place.client.list("").unwrap().iter().map(|meta| meta.key.to_string()).collect();
-    assert_eq!(names, ["config", "index/kept"]);
-    assert_eq!(place.client.get(&key("config")).unwrap(), "second");
-    fake.pass(31 * DAY);
-    sweep((1, 1, 1));
-    assert!(place.client.stat(&key("packs/00/locked")).unwrap_err().is_not_found());
-}
-
-#[test]
 fn a_policy_is_that_of_the_store() {
     let fake = Fake::new();
     let policy = place(fake.store(LOCK)).policy().unwrap();
@@ -308,38 +270,6 @@ fn that_all_snapshots_have_vanished_is_told_and_that_there_never_was_one_is_not(
 }
 
 #[test]
-fn a_sweep_keeps_what_lies_beneath_an_overwritten_pack_and_what_was_brought_back_since() {
-    let fake = Fake::locking();
-    let place = place(fake.store(LOCK));
-    let interrupt = Interrupt::default();
-    let context = Context { monitor: &Silent, interrupt: &interrupt };
-    let month = Duration::from_secs(30 * 86_400);
-    let (struck, hidden) = (key("packs/00/struck"), key("packs/00/hidden"));
-    put(&place, struck.as_str());
-    put(&place, hidden.as_str());
-    fake.pass(10);
-    overwrite(&place, &struck, "pay up");
-    place.client.delete(&hidden).unwrap();
-    fake.pass(40 * DAY);
-    let plan = sweep::plan(&place, month, QUESTION.keep_evidence, fake.time()).unwrap();
-    assert_eq!((plan.versions, plan.kept), (1, 1), "{plan:?}");
-    assert_eq!(plan.overwritten, std::slice::from_ref(&struck));
-    // Somebody restores the other object between planning and execution.
-    let vault = place.vault().unwrap();
-    let marker = place.client.finish(vault.versions(hidden.as_str())).unwrap().remove(0);
-    assert!(marker.is_marker);
-    place.client.finish(vault.delete_version(&hidden, &marker.id)).unwrap();
-    let swept = sweep::execute(&place, &plan, &context).unwrap();
-    assert_eq!((swept.versions, swept.markers, swept.troubles.len()), (0, 0, 0), "{swept:?}");
-    assert_eq!(place.client.get(&hidden).unwrap(), "body");
-    // Overwritten with the original contents, there is nothing worth keeping below.
-    overwrite(&place, &struck, "body");
-    fake.pass(31 * DAY);
-    let plan = sweep::plan(&place, month, QUESTION.keep_evidence, fake.time()).unwrap();
-    assert_eq!((plan.versions, plan.overwritten.len()), (2, 0), "{plan:?}");
-}
-
-#[test]
 fn evidence_stays_locked_for_as_long_as_it_is_to_be_kept_and_an_audit_tells_when_it_does_not() {
     let mut fixture = Fixture::new();
     fixture.backup("one", &Spec::default().file("dir/a", &noise(1, 50_000)));
@@ -380,7 +310,7 @@ fn evidence_stays_locked_for_as_long_as_it_is_to_be_kept_and_an_audit_tells_when
 }
 
 #[test]
-fn evidence_and_runbooks_that_somebody_deleted_are_told_and_outlive_a_sweep_until_they_may_go() {
+fn evidence_and_runbooks_that_somebody_deleted_are_told() {
     let mut fixture = Fixture::new();
     fixture.backup("one", &Spec::default().file("dir/a", &noise(1, 50_000)));
     let fake = Fake::locking();
@@ -405,45 +335,6 @@ fn evidence_and_runbooks_that_somebody_deleted_are_told_and_outlive_a_sweep_unti
     let troubles = HiddenObjects::of(&place, since, None).unwrap().troubles(&fixture.keys(""));
     assert_eq!(troubles.iter().map(|one| one.key.as_str()).collect::<Vec<_>>(), records);
     assert!(troubles[0].why.contains("was deleted"), "{troubles:?}");
-    // Long after their locks have ended, they still exist.
-    let day = Duration::from_secs(86_400);
-    let sweep = || {
-        let plan = sweep::plan(&place, day, QUESTION.keep_evidence, fake.time()).unwrap();
-        sweep::execute(&place, &plan, &context).unwrap();
-        plan.deleted.iter().map(Key::to_string).collect::<Vec<_>>()
-    };
-    fake.pass(60 * DAY);
-    assert_eq!(sweep(), records);
-    let then = Timestamp { seconds: fake.now() - 60 * DAY - 5, nanos: 0 };
-    let compared = crate::maintain::recover::compare(&place, then).unwrap();
-    assert_eq!(compared.changed.iter().map(|one| one.key.to_string()).collect::<Vec<_>>(), records);
-    // Evidence beyond its period is deleted; a runbook never is.
-    fake.pass(60 * DAY);
-    assert_eq!(sweep(), records[1..]);
-    let versions = place.client.finish(place.vault().unwrap().versions("evidence/")).unwrap();
-    assert_eq!(versions, []);
-}
-
-#[test]
-fn sizes_that_no_server_has_add_up_to_nothing_worse_than_a_large_number() {
-    let fake = Fake::locking();
-    let place = place(fake.store(LOCK));
-    for n in 0..4 {
-        let name = format!("sessions/{n}");
-        put(&place, &name);
-        fake.claim_size(&format!("pre/fix/{name}"), i64::MAX as u64);
-        fake.pass(10);
-        place.client.delete(&key(&name)).unwrap();
-    }
-    fake.pass(100 * DAY);
-    let plan = sweep::plan(&place, Duration::from_secs(86_400), QUESTION.keep_evidence, fake.time()).unwrap();
-    assert_eq!((plan.versions, plan.bytes), (4, u64::MAX), "{plan:?}");
-    let then = Timestamp { seconds: fake.now() - 101 * DAY, nanos: 0 };
-    crate::maintain::recover::compare(&place, then).unwrap();
-    let interrupt = Interrupt::default();
-    let context = Context { monitor: &Silent, interrupt: &interrupt };
-    let swept = sweep::execute(&place, &plan, &context).unwrap();
-    assert_eq!((swept.versions, swept.bytes), (4, u64::MAX), "{swept:?}");
 }
 
 #[test]

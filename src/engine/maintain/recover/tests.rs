@@ -1,33 +1,38 @@
-//! Tests of the damage that stolen writer's credentials can do to a bucket, and of its recovery.
+//! Tests of recoveries and sweeps on the fake server. Whole attacks are played through the program.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 
-use crate::base::monitor::{Interrupt, Silent};
+use crate::base::error_kind::ErrorKind;
+use crate::base::ids::ChunkKind;
+use crate::base::monitor::{Interrupt, Listener, Silent};
+use crate::maintain::check::fixture::{Fixture, Spec, noise};
 use crate::maintain::lock::versions::HiddenObjects;
 use crate::maintain::lock::{Context, Place};
-use crate::maintain::recover::copy::copy;
-use crate::maintain::recover::{Change, Comparison, Recovered, compare, execute, read};
-use crate::store::Store;
+use crate::maintain::recover::apply::Recovered;
+use crate::maintain::recover::history::{Change, History};
+use crate::maintain::recover::plan::Plan;
+use crate::maintain::recover::survey::{Opener, Survey};
+use crate::maintain::recover::sweep::{self, Ages, SweepPlan};
+use crate::maintain::recover::{RecoverError, Request};
+use crate::repo::census::clearance::Revoked;
+use crate::repo::census::take;
+use crate::repo::config::Config;
+use crate::repo::open::{LocalPaths, OpenError, Repository};
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::memory::MemoryStore;
-use crate::store::past::PastStore;
 use crate::store::s3::S3Store;
 use crate::store::s3::tests::fake::Fake;
+use crate::store::vault::{LockMode, Retention};
 
 const LOCK: &str = "&lock=governance&lock-for=10d";
-const SLOT: &str = "keys/restorer-a-01234567.age";
-const BODIES: [(&str, &str); 6] = [
-    ("config", "the config"),
-    (SLOT, "a slot"),
-    ("packs/00/a", "a pack"),
-    ("packs/11/b", "another pack"),
-    ("index/1", "a segment"),
-    ("snapshots/h/00000000000000000000000000000001", "a snapshot"),
-];
+const DAY: i64 = 86_400;
+const AGES: Ages =
+    Ages { hidden: Duration::from_secs(30 * 86_400), evidence: Duration::from_secs(100 * 86_400) };
 
 fn key(name: &str) -> Key {
     Key::new(name).unwrap()
@@ -37,213 +42,237 @@ fn place(store: S3Store) -> Place {
     Place { name: None, client: Client::new(Arc::new(store)).unwrap() }
 }
 
-fn filled(fake: &Fake) -> Place {
-    let place = place(fake.store(LOCK));
-    for (name, body) in BODIES {
-        place.client.create(&key(name), Bytes::from_static(body.as_bytes())).unwrap();
+fn with_context<T>(work: impl FnOnce(&Context<'_>) -> T) -> T {
+    work(&Context { monitor: &Silent, interrupt: &Interrupt::default() })
+}
+
+/// A bucket with one snapshot.
+struct Bucket {
+    fixture: Fixture,
+    fake: Fake,
+    owner: Place,
+    local: tempfile::TempDir,
+}
+
+impl Opener for Bucket {
+    type Error = RecoverError;
+
+    fn open(&self, client: Client) -> Result<Repository, RecoverError> {
+        let dir = tempfile::tempdir_in(self.local.path()).unwrap().keep();
+        let paths =
+            LocalPaths { cache: dir.join("cache"), state: dir.join("state"), listener: Listener::default() };
+        let config = Config::load(&client).map_err(OpenError::from)?;
+        Ok(Repository::from_parts(client, config, self.fixture.keyring.clone(), None, paths)?)
     }
-    place.client.create(&key("sessions/1"), Bytes::from_static(b"passing")).unwrap();
-    place
-}
 
-fn bring_back(place: &Place, comparison: &Comparison) -> Recovered {
-    bring_back_with(place, comparison, false)
-}
-
-fn bring_back_with(place: &Place, comparison: &Comparison, slots: bool) -> Recovered {
-    let interrupt = Interrupt::default();
-    execute(place, comparison, slots, &Context { monitor: &Silent, interrupt: &interrupt }).unwrap()
-}
-
-fn assert_is_whole(place: &Place) {
-    for (name, body) in BODIES {
-        assert_eq!(place.client.get_bounded(&key(name), 100).unwrap(), body, "{name}");
+    fn kind_of(error: &RecoverError) -> ErrorKind {
+        error.kind()
     }
 }
 
-/// Deletes every object, and overwrites every second one before or after that.
-fn attack(attacker: &Place) {
-    for (n, (name, _)) in BODIES.iter().enumerate() {
-        let key = key(name);
-        let overwrite = || {
-            attacker.client.put(&key, Bytes::from_static(b"ransom note")).unwrap();
-        };
-        match n % 3 {
-            0 => attacker.client.delete(&key).unwrap(),
-            1 => overwrite(),
-            _ => {
-                overwrite();
-                attacker.client.delete(&key).unwrap();
-                attacker.client.delete(&key).unwrap();
-            }
+impl Bucket {
+    fn new(fake: Fake) -> Self {
+        let mut fixture = Fixture::new();
+        fixture.backup("one", &Spec::default().file("dir/a", &noise(1, 50_000)));
+        fake.list_in_pages_of(7);
+        let owner = place(fake.store(LOCK));
+        fixture.keys("").iter().for_each(|key| owner.client.create(key, fixture.get(key)).unwrap());
+        fake.pass(10);
+        Self { fixture, fake, owner, local: tempfile::tempdir().unwrap() }
+    }
+
+    fn put(&self, name: &str, body: &'static str) {
+        self.owner.client.put(&key(name), Bytes::from_static(body.as_bytes())).unwrap();
+    }
+
+    fn survey(&self, place: &Place) -> Survey {
+        let history = History::read(vec![place.clone()], None).unwrap();
+        with_context(|context| Survey::take(history, &Request::default(), self, context)).unwrap().0
+    }
+
+    fn plan(&self, place: &Place) -> Plan {
+        with_context(|context| Plan::make(self.survey(place), &Request::default(), self.fake.time(), context))
+            .unwrap()
+    }
+
+    fn recover(&self, place: &Place) -> Recovered {
+        let done = with_context(|context| self.plan(place).apply(0, context)).unwrap();
+        assert!(done.troubles.is_empty() && self.plan(place).is_empty(), "{done:?}");
+        self.assert_is_whole(&self.owner.client);
+        done
+    }
+
+    fn assert_is_whole(&self, client: &Client) {
+        for key in self.fixture.keys("") {
+            assert_eq!(client.get(&key).unwrap(), self.fixture.get(&key), "{key}");
         }
     }
-    attacker.client.delete(&key("sessions/1")).unwrap();
+
+    /// Deletes or overwrites every object, and does both to every third. Returns how many have only markers.
+    fn attack(&self) -> u64 {
+        let (thief, keys) = (place(self.fake.store_of_writer("")).client, self.fixture.keys(""));
+        for (number, key) in keys.iter().enumerate() {
+            if number % 3 > 0 {
+                thief.put(key, Bytes::from_static(b"ransom note")).unwrap();
+            }
+            if number % 3 != 1 {
+                thief.delete(key).unwrap();
+            }
+        }
+        self.fake.pass(10);
+        keys.len().div_ceil(3) as u64
+    }
+
+    fn plan_sweep(&self) -> SweepPlan {
+        let survey = self.survey(&self.owner);
+        let opened = (&survey, survey.opened.as_ref().unwrap());
+        with_context(|context| sweep::plan(opened, AGES, self.fake.time(), context)).unwrap().remove(0)
+    }
+
+    /// The versions and markers that went, and the versions that are locked.
+    fn sweep(&self, plan: &SweepPlan) -> (u64, u64, u64) {
+        let clearance =
+            take::now(self.fixture.open().repository()).unwrap().clearance(Revoked::Keep).unwrap();
+        let swept = with_context(|context| plan.execute(&self.owner, &clearance, context)).unwrap();
+        assert!(swept.troubles.is_empty(), "{swept:?}");
+        (swept.versions, swept.markers, swept.locked)
+    }
 }
 
 #[test]
-fn what_a_thief_of_a_writers_credentials_deleted_and_overwrote_is_brought_back() {
-    let fake = Fake::locking();
-    let owner = filled(&fake);
-    fake.pass(3600);
-    let then = fake.time();
-    fake.pass(3600);
-    attack(&place(fake.store_of_writer("")));
-    fake.pass(10);
-    owner.client.create(&key("packs/22/new"), Bytes::from_static(b"added since")).unwrap();
-    let found = compare(&owner, then).unwrap();
-    assert_eq!((found.objects_then, found.snapshots_then), (6, 1));
-    let count = |change| found.count(change).0;
-    assert_eq!((count(Change::Deleted), count(Change::Overwritten), count(Change::Added)), (4, 2, 1));
-    assert!(found.first_change > Some(then) && found.last_change < Some(fake.time()), "{found:?}");
-    let done = bring_back(&owner, &found);
-    assert!(done.troubles.is_empty(), "{done:?}");
-    assert_eq!((done.unhidden, done.rewritten), (2, 4));
-    assert_is_whole(&owner);
-    assert_eq!(owner.client.get_bounded(&key("packs/22/new"), 100).unwrap(), "added since");
-    let again = compare(&owner, then).unwrap();
-    assert!(!again.has_losses(), "{again:?}");
-    // Objects that are written again are locked again.
-    let vault = owner.vault().unwrap();
-    assert!(owner.client.finish(vault.retention(&key(SLOT), None)).unwrap().is_some());
+fn what_a_thief_has_deleted_overwritten_and_planted_is_undone_and_what_was_added_stays() {
+    let bucket = Bucket::new(Fake::locking());
+    let (deleted, all) = (bucket.attack(), bucket.fixture.keys("").len() as u64);
+    bucket.put("index/0123456789abcdef0123456789abcdef", "junk");
+    bucket.put("packs/22/22222222222222222222222222222222", "of a backup that is running");
+    let done = bucket.recover(&bucket.owner);
+    assert_eq!((done.unhidden, done.rewritten, done.hidden), (deleted, all - deleted, 1));
+    assert_eq!(bucket.owner.client.list("").unwrap().len() as u64, all + 1);
 }
 
 #[test]
 fn contents_are_told_apart_where_every_upload_gets_another_etag() {
     let fake = Fake::locking();
     fake.bucket(|bucket| bucket.uses_kms = true);
-    let owner = filled(&fake);
-    let then = fake.time();
-    fake.pass(10);
-    let overwritten = || HiddenObjects::of(&owner, then, None).unwrap().overwritten.len();
-    owner.client.put(&key("packs/00/a"), Bytes::from_static(b"a PACK")).unwrap();
+    let bucket = Bucket::new(fake);
+    let pack = bucket.fixture.packs_of(ChunkKind::Data).remove(0);
+    let overwritten =
+        || HiddenObjects::of(&bucket.owner, bucket.fake.time(), None).unwrap().overwritten.len();
+    bucket.owner.client.put(&pack, noise(2, bucket.fixture.get(&pack).len()).into()).unwrap();
     assert_eq!(overwritten(), 1);
-    assert_eq!(bring_back(&owner, &compare(&owner, then).unwrap()).rewritten, 1);
-    assert_is_whole(&owner);
-    assert_eq!((compare(&owner, then).unwrap().has_losses(), overwritten()), (false, 0));
+    assert_eq!((bucket.recover(&bucket.owner).rewritten, overwritten()), (1, 0));
 }
 
 #[test]
 fn whoever_may_not_delete_markers_writes_again_what_they_hide() {
-    let fake = Fake::locking();
-    filled(&fake);
-    let then = fake.time();
-    fake.pass(10);
-    let writer = place(fake.store_of_writer(LOCK));
-    attack(&writer);
-    let done = bring_back(&writer, &compare(&writer, then).unwrap());
-    assert!(done.troubles.is_empty() && done.unhidden == 0 && done.rewritten == 6, "{done:?}");
-    assert_is_whole(&writer);
+    let bucket = Bucket::new(Fake::locking());
+    bucket.attack();
+    let done = bucket.recover(&place(bucket.fake.store_of_writer(LOCK)));
+    assert_eq!((done.unhidden, done.rewritten), (0, bucket.fixture.keys("").len() as u64));
 }
 
 #[test]
 fn what_is_as_it_was_is_left_alone_whatever_happened_in_between() {
-    let fake = Fake::locking();
-    let owner = filled(&fake);
-    let then = fake.time();
-    fake.pass(10);
-    owner.client.delete(&key("config")).unwrap();
-    owner.client.create(&key("config"), Bytes::from_static(b"the config")).unwrap();
-    assert!(!compare(&owner, then).unwrap().has_losses());
-    assert_eq!(compare(&owner, crate::base::time::Timestamp::default()).unwrap().objects_then, 0);
+    let bucket = Bucket::new(Fake::locking());
+    bucket.owner.client.delete(&key("config")).unwrap();
+    bucket.owner.client.create(&key("config"), bucket.fixture.get(&key("config"))).unwrap();
+    assert!(bucket.plan(&bucket.owner).is_empty());
 }
 
 #[test]
-fn the_past_is_copied_to_another_place_and_a_copy_goes_on() {
-    let fake = Fake::locking();
-    let owner = filled(&fake);
-    let then = fake.time();
-    fake.pass(10);
-    attack(&place(fake.store_of_writer("")));
-    let past = PastStore::new(Arc::new(fake.store("")), then, "then".into()).unwrap();
-    let past = Client::new(Arc::new(past)).unwrap();
-    let memory: Arc<dyn Store> = Arc::new(MemoryStore::new());
-    let target = Place { name: None, client: Client::new(memory).unwrap() };
-    let interrupt = Interrupt::default();
-    let context = Context { monitor: &Silent, interrupt: &interrupt };
-    target.client.create(&key("index/1"), Bytes::from_static(b"a segment")).unwrap();
-    target.client.create(&key("packs/00/a"), Bytes::from_static(b"a pacK")).unwrap();
-    let copied = copy(&past, &target.client, &context).unwrap();
-    assert_eq!((copied.objects, copied.present, copied.troubles.len()), (4, 1, 1), "{copied:?}");
-    assert!(copied.troubles[0].key == "packs/00/a" && copied.troubles[0].why.contains("already exists"));
-    target.client.delete(&key("packs/00/a")).unwrap();
-    let copied = copy(&past, &target.client, &context).unwrap();
-    assert_eq!((copied.objects, copied.present, copied.troubles.len()), (1, 5, 0), "{copied:?}");
-    assert_is_whole(&target);
-    assert!(owner.client.stat(&key("config")).is_err(), "the bucket stays as it is");
+fn the_result_is_copied_without_what_is_foreign_and_a_copy_goes_on() {
+    let bucket = Bucket::new(Fake::locking());
+    ["photos/cat", "notes"].iter().for_each(|name| bucket.put(name, "somebody else's"));
+    bucket.owner.client.delete(&key("notes")).unwrap();
+    bucket.attack();
+    let (plan, target) = (bucket.plan(&bucket.owner), Client::new(Arc::new(MemoryStore::new())).unwrap());
+    assert!(
+        plan.steps(0).all(|(stack, change)| change != Change::Planted && stack.key().as_str() != "notes")
+    );
+    let (pack, all) =
+        (bucket.fixture.packs_of(ChunkKind::Data).remove(0), bucket.fixture.keys("").len() as u64);
+    target.create(&pack, Bytes::from_static(b"another")).unwrap();
+    let copied = with_context(|context| plan.copy(&target, context)).unwrap();
+    assert!(copied.objects == all - 1 && copied.troubles[0].why.contains("already exists"), "{copied:?}");
+    target.delete(&pack).unwrap();
+    let copied = with_context(|context| plan.copy(&target, context)).unwrap();
+    assert_eq!((copied.objects, copied.present, target.list("").unwrap().len() as u64), (1, all - 1, all));
+    bucket.assert_is_whole(&target);
 }
 
 #[test]
-fn what_is_not_of_a_repository_is_neither_brought_back_nor_copied() {
-    let fake = Fake::locking();
-    let owner = filled(&fake);
-    for name in ["photos/cat", "notes"] {
-        owner.client.create(&key(name), Bytes::from_static(b"somebody else's")).unwrap();
+fn of_several_repositories_in_one_place_a_time_or_a_fingerprint_chooses() {
+    let bucket = Bucket::new(Fake::locking());
+    let (other, then) = (Fixture::new(), bucket.fake.time());
+    bucket.fake.pass(10);
+    other.keys("").iter().for_each(|key| bucket.owner.client.put(key, other.get(key)).unwrap());
+    let survey = |request: Request| {
+        let history = History::read(vec![bucket.owner.clone()], None).unwrap();
+        with_context(|context| Survey::take(history, &request, &bucket, context))
+            .map(|(survey, _)| survey.opened)
+    };
+    assert!(
+        matches!(survey(Request::default()), Err(RecoverError::Several { found, .. }) if found.len() == 2)
+    );
+    let pinned = Some(bucket.fixture.open().repository().config().fingerprint().to_string());
+    for request in
+        [Request { as_of: Some(then), ..Request::default() }, Request { pinned, ..Request::default() }]
+    {
+        assert_eq!(survey(request).unwrap().unwrap().id(), bucket.fixture.keyring.repository());
     }
-    let then = fake.time();
-    fake.pass(10);
-    owner.client.delete(&key("photos/cat")).unwrap();
-    owner.client.delete(&key("notes")).unwrap();
-    owner.client.delete(&key("packs/00/a")).unwrap();
-    let found = compare(&owner, then).unwrap();
-    assert_eq!((found.objects_then, found.changed.len()), (6, 1), "{found:?}");
-    let past = PastStore::new(Arc::new(fake.store("")), then, "then".into()).unwrap();
-    let past = Client::new(Arc::new(past)).unwrap();
-    let memory: Arc<dyn Store> = Arc::new(MemoryStore::new());
-    let target = Client::new(memory).unwrap();
-    let interrupt = Interrupt::default();
-    let copied = copy(&past, &target, &Context { monitor: &Silent, interrupt: &interrupt }).unwrap();
-    assert_eq!((copied.objects, copied.troubles.len()), (6, 0), "{copied:?}");
-    assert!(target.stat(&key("photos/cat")).is_err() && target.stat(&key("notes")).is_err());
 }
 
 #[test]
-fn a_removed_key_slot_stays_away_unless_it_is_asked_for_or_none_is_left() {
-    let fake = Fake::locking();
-    let owner = filled(&fake);
-    owner.client.create(&key("keys/b.age"), Bytes::from_static(b"another slot")).unwrap();
-    let then = fake.time();
-    fake.pass(10);
-    let removed = key("keys/b.age");
-    owner.client.delete(&removed).unwrap();
-    owner.client.delete(&key("packs/00/a")).unwrap();
-    let done = bring_back(&owner, &compare(&owner, then).unwrap());
-    assert_eq!((done.unhidden, done.left_out.as_slice()), (1, std::slice::from_ref(&removed)), "{done:?}");
-    assert!(owner.client.stat(&removed).unwrap_err().is_not_found());
-    let done = bring_back_with(&owner, &compare(&owner, then).unwrap(), true);
-    assert!(done.left_out.is_empty() && owner.client.stat(&removed).is_ok(), "{done:?}");
-    // Without any slot, nobody could open the recovered repository.
-    fake.pass(10);
-    owner.client.delete(&removed).unwrap();
-    owner.client.delete(&key(SLOT)).unwrap();
-    let done = bring_back(&owner, &compare(&owner, then).unwrap());
-    assert!(done.left_out.is_empty() && done.unhidden == 2, "{done:?}");
-}
-
-#[test]
-fn what_is_longer_than_anything_of_a_repository_is_not_taken_into_memory() {
-    let fake = Fake::locking();
-    let owner = filled(&fake);
-    let vault = owner.vault().unwrap();
-    let mut version = owner.client.finish(vault.versions("packs/00/a")).unwrap().remove(0);
-    version.size = 3 << 30;
-    let refused = read(&owner, vault, &version).unwrap_err();
-    assert!(matches!(refused, StoreError::TooLarge { size, .. } if size == 3 << 30), "{refused}");
-}
-
-#[test]
-fn spare_copies_and_writers_slots_do_not_make_a_loss_look_like_a_removal() {
-    let others = ["keys/config.spare", "keys/generations/00000002", "keys/restorer-a-01234567.json"];
-    for lost in [&[SLOT][..], &others] {
-        let fake = Fake::locking();
-        let owner = filled(&fake);
-        for name in others.into_iter().chain(["keys/writer-b-01234567.age"]) {
-            owner.client.create(&key(name), Bytes::from_static(b"x")).unwrap();
-        }
-        let then = fake.time();
-        fake.pass(10);
-        lost.iter().for_each(|name| owner.client.delete(&key(name)).unwrap());
-        let done = bring_back(&owner, &compare(&owner, then).unwrap());
-        assert!(done.left_out.is_empty() && done.unhidden == lost.len() as u64, "{done:?}");
+fn sizes_that_no_object_has_are_neither_read_nor_overflow() {
+    let bucket = Bucket::new(Fake::locking());
+    for name in ["probe/0", "probe/1", "probe/2"] {
+        bucket.put(name, "body");
+        bucket.fake.claim_size(&format!("pre/fix/{name}"), i64::MAX as u64);
+        bucket.owner.client.delete(&key(name)).unwrap();
     }
+    let history = History::read(vec![bucket.owner.clone()], None).unwrap();
+    let refused = history.read_version(&history.objects[&key("probe/0")][0], 1);
+    assert!(matches!(refused, Err(StoreError::TooLarge { .. })), "{refused:?}");
+    bucket.fake.pass(40 * DAY);
+    let plan = bucket.plan_sweep();
+    assert_eq!((plan.bytes, bucket.sweep(&plan)), (u64::MAX, (3, 3, 0)));
+}
+
+#[test]
+fn a_sweep_takes_garbage_that_was_hidden_long_ago_and_is_free_and_nothing_comes_to_light() {
+    let bucket = Bucket::new(Fake::locking());
+    let (client, vault) = (&bucket.owner.client, bucket.owner.vault().unwrap());
+    let [old, locked] = ["1", "2"].map(|digit| format!("packs/{0}{0}/{1}", digit, digit.repeat(32)));
+    [&old, &locked, "sessions/old", "sessions/young"].iter().for_each(|name| bucket.put(name, "body"));
+    let long = Retention { mode: LockMode::Governance, until: bucket.fake.time().plus(AGES.evidence) };
+    client.finish(vault.retain(&key(&locked), long)).unwrap();
+    [&old, &locked, "sessions/old"].iter().for_each(|name| client.delete(&key(name)).unwrap());
+    assert_eq!(bucket.sweep(&bucket.plan_sweep()), (0, 0, 0));
+    bucket.fake.pass(31 * DAY);
+    client.delete(&key("sessions/young")).unwrap();
+    assert_eq!(bucket.sweep(&bucket.plan_sweep()), (2, 2, 1));
+    bucket.fake.pass(31 * DAY);
+    assert_eq!(bucket.sweep(&bucket.plan_sweep()), (1, 1, 1));
+    assert_eq!(client.list("").unwrap().len(), bucket.fixture.keys("").len());
+}
+
+#[test]
+fn a_sweep_keeps_what_is_needed_and_what_was_brought_back_since_its_plan() {
+    let bucket = Bucket::new(Fake::locking());
+    let (client, vault) = (&bucket.owner.client, bucket.owner.vault().unwrap());
+    let [data, tree] = [ChunkKind::Data, ChunkKind::Meta].map(|kind| bucket.fixture.packs_of(kind).remove(0));
+    let garbage = key("packs/11/11111111111111111111111111111111");
+    [&garbage, &data].iter().for_each(|key| bucket.put(key.as_str(), "pay up"));
+    [&garbage, &tree].iter().for_each(|key| client.delete(key).unwrap());
+    bucket.fake.pass(40 * DAY);
+    let plan = bucket.plan_sweep();
+    assert_eq!((plan.lost().collect::<Vec<_>>(), plan.versions, plan.kept), (vec![&tree, &data], 1, 2));
+    let marker = client.finish(vault.versions(garbage.as_str())).unwrap().remove(0);
+    client.finish(vault.delete_version(&garbage, &marker.id)).unwrap();
+    assert_eq!(bucket.sweep(&plan), (0, 0, 0));
+    bucket.recover(&bucket.owner);
+    bucket.fake.pass(31 * DAY);
+    let plan = bucket.plan_sweep();
+    assert_eq!((plan.lost().count(), bucket.sweep(&plan)), (0, (2, 0, 0)));
+    bucket.assert_is_whole(client);
 }

@@ -12,11 +12,11 @@ use std::time::Duration;
 
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
+use crate::maintain::retention::machines;
 use crate::maintain::retention::order::Numbered;
 use crate::maintain::retention::{Candidate, Policy, Verdict, judge};
 use crate::repo::config::RepositoryId;
 use crate::repo::snapshot::choose::host_of;
-use crate::repo::snapshot::twins;
 use crate::repo::snapshot::{Origin, Snapshot};
 use crate::repo::validity::visible::Visibility;
 use crate::repo::wal::window;
@@ -102,22 +102,16 @@ impl Group {
                 finished: snapshot.finished,
             }),
         };
-        let is_current = |one: &&Snapshot| !self.outdated.contains_key(&one.id);
-        self.snapshots.iter().filter(is_current).map(of).collect()
+        self.current().into_iter().map(of).collect()
     }
 
-    /// The last snapshot of each machine that seems to have been replaced, but may only be switched off.
-    /// Skips machines that made a single snapshot, such as containers.
-    fn last_of_earlier_machines(&self) -> impl Iterator<Item = SnapshotId> {
-        let mut seen: Vec<&str> = Vec::new();
-        self.snapshots.iter().rev().filter_map(move |snapshot| {
-            let machine = snapshot.machine.as_ref()?;
-            if seen.iter().any(|id| twins::is_same(id, &machine.id)) {
-                return None;
-            }
-            seen.push(&machine.id);
-            (seen.len() > 1 && machine.since.seconds != snapshot.time.seconds).then_some(snapshot.id)
-        })
+    fn current(&self) -> Vec<&Snapshot> {
+        self.snapshots.iter().filter(|one| !self.outdated.contains_key(&one.id)).collect()
+    }
+
+    /// Whether several machines make these snapshots, and nothing tells them apart.
+    pub fn has_clones(&self, now: Timestamp) -> bool {
+        machines::has_clones(&self.current(), now)
     }
 
     /// The decision about each snapshot; all stay if there is an `objection`.
@@ -136,10 +130,9 @@ impl Group {
                 *verdict = Verdict { is_forgotten: false, why: objection.to_owned(), id: verdict.id };
             }
         }
-        for id in self.last_of_earlier_machines().filter(|_| !policy.heeds_no_loss) {
+        for (id, why) in machines::spared(&self.current(), now).into_iter().filter(|_| !policy.heeds_no_loss)
+        {
             for verdict in verdicts.iter_mut().filter(|verdict| verdict.id == id && verdict.is_forgotten) {
-                let why = "the last snapshot of another machine with this name; if that machine is gone, \
-                     forget it by its id";
                 *verdict = Verdict { id, is_forgotten: false, why: why.into() };
             }
         }

@@ -178,6 +178,22 @@ impl KeptAside {
     }
 }
 
+/// The permission to hide any object in a bucket that keeps versions, where that destroys nothing.
+#[derive(Debug)]
+pub struct Versioned<'a>(&'a Client);
+
+impl<'a> Versioned<'a> {
+    /// `None` unless the store says that it keeps versions now.
+    pub fn of(client: &'a Client) -> Option<Self> {
+        let guard = client.finish(client.store().vault()?.guard()).ok()?;
+        (guard.versioning == Some(true)).then_some(Self(client))
+    }
+
+    pub fn hide(&self, key: &Key) -> Result<(), StoreError> {
+        delete::one(self.0, key)
+    }
+}
+
 /// The permission to empty one replica: each of its objects is on another, or is cleared garbage.
 #[derive(Debug)]
 pub struct Redundant {

@@ -100,7 +100,7 @@ impl Trace {
             |id: &SnapshotId| listed.iter().find(|one| one.id == *id)?.snapshot.as_ref().ok()?.parent;
         let is_it = |other: &Trace| match other {
             Trace::Expected { id } | Trace::Head { id, .. } => id == own,
-            Trace::Gap { next, .. } => parent_of(next) == Some(*own),
+            Trace::Gap { next, grown, .. } => parent_of(next) == Some(*own) || grown.contains(own),
             Trace::Finished { .. } | Trace::Returned { .. } => false,
         };
         others.iter().any(is_it) || known.accepted.contains_key(&format!("{HEAD} {}", self.object()))

@@ -2,9 +2,9 @@
 //!
 //! [`Census::of`] is a pure function of the evidence; `take` gathers that. A snapshot that is gone leaves up
 //! to four traces: the ledger or a protection names it, its successor holds its hash (`gaps`), its segments
-//! announce it (`witness`), or the machine that made it remembers it. When the evidence cannot tell a collected snapshot from a lost one, it
-//! is lost: garbage is cheap. Whoever deletes from the repository needs a `clearance`, which a loss
-//! withholds.
+//! announce it (`witness`), or the machine that made it remembers it. When the evidence cannot tell a
+//! collected snapshot from a lost one, it is lost: garbage is cheap. Whoever deletes from the repository needs
+//! a `clearance`, which a loss withholds.
 
 pub mod clearance;
 mod gaps;
@@ -123,6 +123,11 @@ impl Census {
         } else {
             Remedy::forget(id)
         }
+    }
+
+    /// Whether one of the last collections has given up the record with this hash.
+    pub fn has_deleted(&self, record: &ObjectHash) -> bool {
+        self.evidence.records.has_deleted(record)
     }
 
     pub fn visibility(&self) -> &Visibility {

@@ -66,6 +66,14 @@ pub fn past(repository: &Repository) -> Result<Census, SnapshotError> {
     look(repository, Vec::new(), true, || snapshot::list_all(repository.client(), repository.keyring()))
 }
 
+/// The census of a view of all versions, with the records of an `earlier` one. Its index is no witness, because
+/// it has the segments of sessions that were cleared away.
+pub fn of_view(repository: &Repository, earlier: Vec<Listed>) -> Result<Census, SnapshotError> {
+    look(repository, Vec::new(), false, || {
+        snapshot::list_again(repository.client(), repository.keyring(), earlier)
+    })
+}
+
 fn look(
     repository: &Repository,
     remembered: Vec<(String, Head)>,

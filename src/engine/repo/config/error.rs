@@ -34,15 +34,12 @@ pub enum ConfigError {
     },
     /// The config was deleted, but the bucket still has an old version.
     #[error(
-        "the repository at {location} was deleted at {time}; `lifeboat recover --as-of {before}` \
-         shows what it held before, and brings it back with --apply"
+        "the repository at {location} was deleted at {time}; `lifeboat recover` shows what can be brought back"
     )]
     Deleted {
         location: String,
         /// The time of deletion, by the store's clock.
         time: String,
-        /// One second before the deletion.
-        before: String,
     },
     #[error(
         "the config of {location} is damaged: {what}; put it back from another copy of the repository, or \

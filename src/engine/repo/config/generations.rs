@@ -29,10 +29,14 @@ pub fn key_of(number: u32) -> Result<Key, StoreError> {
     Key::new(format!("{PREFIX}{number:08}"))
 }
 
+pub fn number_of(key: &str) -> Option<u32> {
+    key.strip_prefix(PREFIX)?.parse().ok()
+}
+
 /// The number of the newest generation that was added; `None` if the keys were never rotated.
 pub fn newest(client: &Client) -> Result<Option<u32>, StoreError> {
     let listed = client.list(PREFIX)?;
-    let number = |key: &str| spare::original_of(key).unwrap_or(key).strip_prefix(PREFIX)?.parse().ok();
+    let number = |key: &str| number_of(spare::original_of(key).unwrap_or(key));
     Ok(listed.iter().filter_map(|meta| number(meta.key.as_str())).max())
 }
 
@@ -56,9 +60,9 @@ pub(super) fn extend(client: &Client, number: u32, public: &mut PublicHalves) ->
     Ok(())
 }
 
-/// Whether the root key `signer` has signed this list.
-pub fn is_signed(body: &[u8], signer: &PublicKey) -> bool {
-    decode(body, signer).is_some()
+/// Whether the root key `signer` has signed this list, and it is the one for `key`.
+pub fn is_sound(key: &str, body: &[u8], signer: &PublicKey) -> bool {
+    decode(body, signer).is_some_and(|all| number_of(key).is_some_and(|number| number as usize == all.len()))
 }
 
 fn decode(body: &[u8], signer: &PublicKey) -> Option<Vec<Generation>> {
@@ -67,6 +71,18 @@ fn decode(body: &[u8], signer: &PublicKey) -> Option<Vec<Generation>> {
     let signature = signature_from_text(&serde_json::from_slice::<SignatureLine>(rest).ok()?.signature)?;
     signer.verify(SIGN_CONTEXT, line, &signature).ok()?;
     Some(serde_json::from_slice::<Body>(line).ok()?.generations)
+}
+
+/// The generations of this `number` that were published once, and that a bucket now hides.
+pub fn hidden(client: &Client, signer: &PublicKey, number: u32) -> Result<Vec<Generation>, StoreError> {
+    let (key, mut found) = (key_of(number)?, Vec::new());
+    let Some(vault) = client.store().vault() else { return Ok(found) };
+    // Credentials that cannot look back could not bring it back either.
+    for version in client.finish(vault.versions(key.as_str())).unwrap_or_default() {
+        let body = client.finish(vault.get_version(&key, &version.id, limits::CONFIG_MAX_BYTES)).ok();
+        found.extend(body.filter(|_| !version.is_marker).and_then(|body| decode(&body, signer)?.pop()));
+    }
+    Ok(found)
 }
 
 /// Publishes the last of `generations` as current. Returns false if another rotation won the race.

@@ -16,6 +16,7 @@ use crate::base::time::Timestamp;
 use crate::repo::keys::certificate::Certificate;
 use crate::repo::open::Repository;
 use crate::repo::open::cache::{cache, cached};
+use crate::repo::snapshot::made::Dating;
 use crate::repo::snapshot::{self, Listed, RootChunks, Snapshot, SnapshotError, Statistics, parse_key};
 use crate::repo::wal::base::has_window;
 use crate::store::ObjectMeta;
@@ -47,6 +48,8 @@ struct Row(
     (u64, Option<ObjectHash>, Option<SnapshotId>, u64),
     /// `time`, `finished`, `faults`, the length of all files.
     (Timestamp, Timestamp, u64, u64),
+    /// The machine's `sequence`, and the count of its tally.
+    (Option<u64>, u64),
 );
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -112,6 +115,9 @@ impl Briefs {
                 (entry.id, entry.hash, *stamp),
                 (one.sequence, one.previous, one.parent, one.epoch),
                 (one.time, one.finished, one.faults, one.statistics.total_bytes),
+                one.machine.as_ref().map_or((None, 0), |one| {
+                    (one.sequence, one.tally.as_ref().map_or(0, |tally| tally.count))
+                }),
             );
             let (groups, shared) = (self.hosts.entry(entry.host.clone()).or_default(), Shared::of(one));
             match groups.iter_mut().rfind(|(other, _)| *other == shared) {
@@ -140,10 +146,11 @@ impl Shared {
             last_segment: None,
             origin: None,
             replaces: None,
+            dating: Dating::default(),
             ..Row::NONE.over(one)
         };
         record.attachments.retain(|dump| dump.fault.is_some() || has_window(dump));
-        record.machine.iter_mut().for_each(|machine| machine.sequence = None);
+
         Self { signer: record.signer.take(), record }
     }
 }
@@ -151,12 +158,23 @@ impl Shared {
 impl Row {
     const NONE: Self = {
         let time = Timestamp { seconds: 0, nanos: 0 };
-        Self((SnapshotId([0; 16]), ObjectHash([0; 32]), (0, 0)), (0, None, None, 0), (time, time, 0, 0))
+        Self(
+            (SnapshotId([0; 16]), ObjectHash([0; 32]), (0, 0)),
+            (0, None, None, 0),
+            (time, time, 0, 0),
+            (None, 0),
+        )
     };
 
     /// `record` with the values of this row.
     fn over(&self, record: &Snapshot) -> Snapshot {
-        let Row((id, ..), (sequence, previous, parent, epoch), (time, finished, faults, total_bytes)) = *self;
+        let Row((id, ..), (sequence, previous, parent, epoch), (time, finished, faults, total_bytes), counts) =
+            *self;
+        let mut machine = record.machine.clone();
+        if let Some(machine) = &mut machine {
+            machine.sequence = counts.0;
+            machine.tally.iter_mut().for_each(|tally| tally.count = counts.1);
+        }
         let statistics = Statistics { total_bytes, ..Statistics::default() };
         Snapshot {
             id,
@@ -168,6 +186,7 @@ impl Row {
             finished,
             faults,
             statistics,
+            machine,
             ..record.clone()
         }
     }

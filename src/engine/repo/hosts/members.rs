@@ -19,6 +19,7 @@ use crate::repo::keys::slots::{SlotError, removal, slot_name};
 use crate::repo::layout::KEYS_PREFIX;
 use crate::repo::open::Repository;
 use crate::repo::open::cache::{cache, cached};
+use crate::repo::snapshot::{Snapshot, twins};
 use crate::repo::validity::epoch_store;
 use crate::store::key::Key;
 use crate::sys::parallel;
@@ -77,6 +78,59 @@ impl Notes {
     }
 }
 
+/// Signs anew the marks in force that one of the keys `leaving` has signed, so that they outlive those keys.
+/// Returns them with their hosts.
+pub fn adopt_marks(
+    repository: &Repository,
+    leaving: &HashSet<PublicKey>,
+    now: Timestamp,
+) -> Result<Vec<(String, Mark)>, HostsError> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    let revoked = &epoch_store::newest_intact(client, keyring)?.revoked;
+    let (Notes { valid, mut listed, .. }, mut adopted) = (Notes::read(repository)?, Vec::new());
+    let theirs = notes::current(&valid, revoked)
+        .0
+        .into_iter()
+        .filter(|note| leaving.contains(&note.signer.public_key));
+    for (note, mark) in theirs.filter_map(|note| Some((note, note.body.mark()?))) {
+        let key = notes::write(client, keyring, (&note.host, &listed), &note.body, now)?;
+        listed.push(key);
+        adopted.push((note.host.clone(), mark.clone()));
+    }
+    Ok(adopted)
+}
+
+/// Gives the `snapshots` of each renamed host the name that it has now. Those that were made after the old name
+/// came into use again keep it.
+pub fn follow_renames(
+    repository: &Repository,
+    snapshots: &mut [Snapshot],
+    revoked: &BTreeSet<PublicKey>,
+) -> Result<(), HostsError> {
+    let hosts: HashSet<&str> = snapshots.iter().map(|one| one.host.as_str()).collect();
+    if hosts.len() < 2 {
+        return Ok(());
+    }
+    let notes = Notes::read(repository)?;
+    let marks = notes::current(&notes.valid, revoked)
+        .0
+        .into_iter()
+        .filter_map(|note| Some((note, note.body.mark()?)));
+    let mut renames: Vec<_> =
+        marks.filter_map(|(note, mark)| Some((mark.time, &note.host, mark.renamed_to.as_ref()?))).collect();
+    renames.sort();
+    for (time, old, new) in renames {
+        let earlier = snapshots.iter_mut().filter(|one| one.host == *old && one.time <= time);
+        for snapshot in earlier {
+            snapshot.host.clone_from(new);
+            // A person has said that the other name is no other machine.
+            snapshot.machine.iter_mut().for_each(|machine| machine.name = None);
+        }
+    }
+    twins::distinguish(snapshots.iter_mut());
+    Ok(())
+}
+
 /// Gives `target` the notes of `source` about these `hosts`, so that copies of their snapshots are judged
 /// like the originals. A later decision in `target` stays.
 pub fn copy_notes(
@@ -91,7 +145,9 @@ pub fn copy_notes(
     for note in wanted.into_iter().rev().filter(|note| hosts.contains(note.host.as_str())) {
         let is_there = |one: &&Note| match (&one.body, &note.body) {
             _ if one.host != note.host => false,
-            (Body::Mark(one), Body::Mark(mark)) => one.job == mark.job && one.time >= mark.time,
+            (Body::Mark(one), Body::Mark(mark)) | (Body::MachineMark(one), Body::MachineMark(mark)) => {
+                one.subject() == mark.subject() && one.time >= mark.time
+            }
             (one, body) => one == body,
         };
         if note.body != Body::Unknown && !here.iter().any(is_there) {
@@ -210,7 +266,7 @@ impl Roll {
                         }
                     }
                 }
-                Body::Mark(mark) => {
+                Body::Mark(mark) | Body::MachineMark(mark) => {
                     members.entry(&note.host).or_default().marks.push(mark.clone());
                 }
                 Body::Unknown => {}

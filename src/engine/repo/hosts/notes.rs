@@ -39,6 +39,9 @@ pub enum Body {
         jobs: Vec<Duty>,
     },
     Mark(Mark),
+    /// A mark with a `machine`. Earlier releases must not take it for one about the whole host.
+    #[serde(rename = "machine-mark")]
+    MachineMark(Mark),
     /// Written by a later release. It is kept, and says nothing.
     #[serde(other)]
     Unknown,
@@ -91,6 +94,36 @@ pub struct Mark {
     /// When a pause ends.
     pub until: Option<Timestamp>,
     pub reason: Option<String>,
+    /// The identity of the one machine that is meant, if several share the host's name.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub machine: Option<String>,
+    /// For a retirement: the name under which the host goes on.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub renamed_to: Option<String>,
+}
+
+impl Mark {
+    pub fn new(deed: Deed, time: Timestamp) -> Self {
+        Self { deed, job: None, time, until: None, reason: None, machine: None, renamed_to: None }
+    }
+
+    /// What it is about. Of each subject, the last mark counts.
+    pub fn subject(&self) -> (Option<&str>, Option<&str>) {
+        (self.machine.as_deref(), self.job.as_deref())
+    }
+}
+
+impl Body {
+    pub fn of(mark: Mark) -> Self {
+        if mark.machine.is_some() { Body::MachineMark(mark) } else { Body::Mark(mark) }
+    }
+
+    pub fn mark(&self) -> Option<&Mark> {
+        match self {
+            Body::Mark(mark) | Body::MachineMark(mark) => Some(mark),
+            Body::Statement { .. } | Body::Unknown => None,
+        }
+    }
 }
 
 /// A note whose signer was allowed to write it.
@@ -146,7 +179,10 @@ pub fn write(
         keyring.need_host(host)?;
     }
     let folder = host_for_key(host);
-    let own = earlier.iter().filter_map(|key| parse_key(key.as_str())).filter(|(of, _)| *of == folder);
+    let own = earlier
+        .iter()
+        .filter_map(|key| parse_key(key.as_str()))
+        .filter(|(of, _)| of.eq_ignore_ascii_case(&folder));
     let number = own.map(|(_, number)| number + 1).max().unwrap_or(1).min(NUMBER_MAX);
     let name = format!("{number:08}-{}", hex::encode(&random_bytes::<8>()));
     let key = evidence::key(HOSTS_PREFIX, &[&folder, &name])?;
@@ -182,10 +218,10 @@ pub fn read(client: &Client, keyring: &Keyring, keys: &[Key]) -> Result<Read, Ev
 }
 
 fn read_one(client: &Client, keyring: &Keyring, key: &Key) -> Result<Note, EvidenceError> {
-    let (host, number) = parse_key(key.as_str()).unwrap_or_default();
     let found = evidence::get::<Value>(client, keyring, key)?;
+    let (host, number) = parse_key(&found.record.key).unwrap_or_default();
     let mut body = Body::deserialize(&found.record.body).unwrap_or(Body::Unknown);
-    if matches!(body, Body::Mark(_)) || !found.signer.allows_host(host) {
+    if body.mark().is_some() || !found.signer.allows_host(host) {
         evidence::require_signer(&found, Role::Maintainer)?;
     }
     if let Body::Statement { jobs } = &mut body {
@@ -205,7 +241,7 @@ pub fn current<'a>(notes: &'a [Note], revoked: &BTreeSet<PublicKey>) -> (Vec<&'a
         Body::Statement { jobs } => {
             jobs.iter().filter(|job| stated.insert((&note.host, &job.name))).count() > 0
         }
-        Body::Mark(mark) => marked.insert((&note.host, &mark.job)),
+        Body::Mark(mark) | Body::MachineMark(mark) => marked.insert((&note.host, mark.subject())),
         Body::Unknown => true,
     })
 }

@@ -8,6 +8,7 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 
+use crate::base::time::Timestamp;
 use crate::crypto::sealed;
 use crate::crypto::sign::PublicKey;
 use crate::repo::config::{Config, GENERATIONS_MAX, Generation, PublicHalves, generations};
@@ -45,6 +46,7 @@ pub fn rotate(
             why: format!("it has had {GENERATIONS_MAX} generations of keys, and no more are allowed"),
         }));
     }
+    refuse_second(client, keyring, number)?;
     let mut keys: Vec<GenerationKeys> = keyring.contents().keys.clone();
     keys.push(GenerationKeys::generate(number));
     let all: Option<Vec<Generation>> = keys.iter().map(GenerationKeys::recipients).collect();
@@ -60,6 +62,17 @@ pub fn rotate(
     }
     clear_away(client, newest)?;
     Ok(Rotated { generation: number, slots: holders.into_iter().map(|(slot, _)| slot).collect() })
+}
+
+/// Fails if this slot was given a generation `number` before: a second one would lock out what that has sealed.
+fn refuse_second(client: &Client, keyring: &Keyring, number: u32) -> Result<(), SlotError> {
+    for generation in generations::hidden(client, keyring.signer(), number).map_err(store_error)? {
+        let key = renewal_key(keyring.origin(), &generation)?;
+        if client.stat(&key).is_ok() || client.deleted_at(&key).is_some() {
+            return Err(SlotError::HiddenRotation);
+        }
+    }
+    Ok(())
 }
 
 /// The slots that get new keys. Fails if one would be left without them.
@@ -79,6 +92,19 @@ fn holders(
         }
     }
     if too_old.is_empty() { Ok(holders) } else { Err(SlotError::Early { slots: too_old }) }
+}
+
+/// Whether `slot` lacks the keys of the last rotation. One that was made after it has them inside.
+pub fn has_missed(
+    client: &Client,
+    public: &PublicHalves,
+    slot: &str,
+    (stored, rotated): (Timestamp, Timestamp),
+) -> bool {
+    let [_, .., newest] = &public.generations[..] else { return false };
+    stored <= rotated
+        && renewal_key(slot, newest)
+            .is_ok_and(|key| client.stat(&key).is_err_and(|error| error.is_not_found()))
 }
 
 /// Gives `slot` the newest keys, unless it has them: a rotation passes over a slot that is missing.

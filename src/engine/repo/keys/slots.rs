@@ -76,6 +76,16 @@ pub fn list_slots(client: &Client) -> Result<Vec<SlotInfo>, SlotError> {
     Ok(slots.collect())
 }
 
+/// The key of the slot `name`.
+pub fn name_of(name: &str) -> String {
+    format!("{KEYS_PREFIX}{name}{SUFFIX}")
+}
+
+/// The slot that `key` is, or is a companion file of.
+pub fn owner_of(key: &str) -> Option<&str> {
+    key.strip_prefix(KEYS_PREFIX)?.rsplit_once('.').map(|(slot, _)| slot)
+}
+
 /// The slot name in `key`; `None` if `key` is not a slot.
 pub fn slot_name(key: &str) -> Option<&str> {
     key.strip_prefix(KEYS_PREFIX)?.strip_suffix(SUFFIX)
@@ -84,8 +94,7 @@ pub fn slot_name(key: &str) -> Option<&str> {
 /// Whether `key`, which has only its spare copy in `listed`, belongs to a deliberately removed slot. The last
 /// restorer slot cannot be removed, so if no restorer slot is left, the slot is assumed lost instead.
 pub fn is_removed(key: &str, listed: &HashSet<&str>) -> bool {
-    let slot = key.strip_prefix(KEYS_PREFIX).and_then(|name| name.rsplit_once('.')).map(|(slot, _)| slot);
-    let is_gone = slot.is_some_and(|slot| !listed.contains(&*format!("{KEYS_PREFIX}{slot}{SUFFIX}")));
+    let is_gone = owner_of(key).is_some_and(|slot| !listed.contains(&*name_of(slot)));
     is_gone && listed.iter().any(|key| is_restorer_slot(key))
 }
 
@@ -196,7 +205,7 @@ impl SlotName {
 }
 
 pub(in crate::repo) fn slot_key(name: &str) -> Result<Key, SlotError> {
-    Key::new(format!("{KEYS_PREFIX}{name}{SUFFIX}")).map_err(|source| SlotError::store(name, source))
+    Key::new(name_of(name)).map_err(|source| SlotError::store(name, source))
 }
 
 fn write_slot(

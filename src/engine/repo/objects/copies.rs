@@ -19,7 +19,9 @@ use crate::repo::keys::publisher::verify_segment;
 use crate::repo::keys::slots::companions;
 use crate::repo::layout;
 use crate::repo::objects::evidence::{self, EvidenceError};
+use crate::repo::objects::record;
 use crate::repo::objects::spare::{self, Pair};
+use crate::repo::snapshot::session::{self, SessionRecord};
 use crate::repo::snapshot::{self, SnapshotError};
 use crate::repo::validity::{epoch_store, forget};
 use crate::repo::wal::name::Stored;
@@ -99,6 +101,10 @@ pub fn verdict(
         ObjectKind::Pack => {
             let Some(row) = pack_name(text).and_then(|name| packs(&name)) else { return Verdict::Unknown };
             sound_directory(keyring, &row, key, body).map_or(Verdict::Unknown, |found| of(found.is_some()))
+        }
+        ObjectKind::Session if session::parse_session_key(text).is_some() => {
+            let decoded = record::decode::<SessionRecord>(keyring, session::SESSION_CONTEXT, body);
+            of(decoded.is_ok_and(|(record, _)| text.ends_with(&record.id.to_string())))
         }
         ObjectKind::Session
         | ObjectKind::Probe

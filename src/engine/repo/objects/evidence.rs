@@ -261,7 +261,8 @@ fn decode<T: DeserializeOwned>(
     if record.schema != SCHEMA {
         return Err(damaged(format!("its schema is {:?}", record.schema)));
     }
-    if record.key != key.as_str() {
+    // A share that ignores case lists a folder as it was first spelled.
+    if !record.key.eq_ignore_ascii_case(key.as_str()) {
         return Err(damaged(format!("it was written as {:?} and has another name now", record.key)));
     }
     if !signer.allows_host(&record.host) {

@@ -14,7 +14,7 @@ use crate::base::time::Timestamp;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::snapshot::choose::name::{Base, Filter, SnapshotName};
 use crate::repo::snapshot::clock;
-use crate::repo::snapshot::twins;
+use crate::repo::snapshot::made::{Dates, Made};
 use crate::repo::snapshot::{Snapshot, SnapshotError};
 use crate::repo::validity::visible;
 use crate::store::client::Client;
@@ -71,6 +71,8 @@ pub struct SnapshotList {
     pub revoked: Vec<String>,
     /// Why the newest epoch record cannot be read, if so.
     pub epoch_damage: Option<String>,
+    /// Empty until [`Self::read_dates`].
+    pub dates: Dates,
 }
 
 /// The chosen snapshot, with remarks on the choice.
@@ -106,6 +108,25 @@ impl SnapshotList {
                     });
                 }
             }
+        }
+        Ok(snapshot_list)
+    }
+
+    /// Reads the evidence for the dates of the snapshots, which choosing by a time needs.
+    pub fn read_dates(&mut self, client: &Client, keyring: &Keyring) -> Result<(), SnapshotError> {
+        self.dates = Dates::read(client, keyring, &self.snapshots).map_err(SnapshotError::Store)?;
+        Ok(())
+    }
+
+    /// Like [`Self::read`], with all that choosing by `names` needs.
+    pub fn read_for(
+        client: &Client,
+        keyring: &Keyring,
+        names: &[SnapshotName],
+    ) -> Result<Self, SnapshotError> {
+        let mut snapshot_list = Self::read(client, keyring)?;
+        if names.iter().any(|name| matches!(name.base, Base::Time(_))) {
+            snapshot_list.read_dates(client, keyring)?;
         }
         Ok(snapshot_list)
     }
@@ -159,6 +180,7 @@ impl SnapshotList {
         let newest = |is_selected: &dyn Fn(&Snapshot) -> bool| {
             candidates.iter().rposition(|snapshot| is_selected(snapshot))
         };
+        let mut doubt = None;
         let found = match &name.base {
             Base::Id(digits) => return self.by_id(digits, &candidates, name, &asked()),
             Base::Latest => {
@@ -168,7 +190,13 @@ impl SnapshotList {
             Base::Time(text) => {
                 let time = moment::parse(text, now)
                     .map_err(|why| SnapshotError::Time { spec: text.clone(), why })?;
-                newest(&|snapshot| snapshot.time <= time.last)
+                let claimed = newest(&|snapshot| snapshot.time <= time.last);
+                let against = |snapshot: &Snapshot| self.dates.begun_after(snapshot, time.last);
+                let proven = newest(&|snapshot| snapshot.time <= time.last && against(snapshot).is_none());
+                doubt = claimed.and_then(|at| {
+                    Some(misdating(candidates[at], against(candidates[at])?, proven.is_some()))
+                });
+                proven.or(claimed)
             }
         };
         let Some(found) = found else { return Err(self.none(asked(), &candidates, is_host)) };
@@ -179,8 +207,10 @@ impl SnapshotList {
             || others.is_some()
             || matches!(name.base, Base::Time(_)))
         .then(|| format!("{name} is {}{}", describe(snapshot), namesakes(snapshot, &candidates, others)));
-        let warning =
-            (name.base == Base::Latest).then(|| dates(&candidates, found, &misdated, now)).flatten();
+        let warning = (name.base == Base::Latest)
+            .then(|| dates(&candidates, found, &misdated, now))
+            .flatten()
+            .or(doubt);
         Ok(Chosen { snapshot: snapshot.clone(), note, warning, damage: self.damage(is_host) })
     }
 
@@ -292,7 +322,7 @@ pub fn choose(
             let (snapshot, damage) = visible::find_past_damage(client, keyring, digits)?;
             Ok(Chosen { snapshot, note: None, warning: None, damage: damage.map(Skipped::damage) })
         }
-        _ => SnapshotList::read(client, keyring)?.choose(name, filter, now),
+        _ => SnapshotList::read_for(client, keyring, std::slice::from_ref(name))?.choose(name, filter, now),
     }
 }
 
@@ -332,7 +362,7 @@ pub fn host_of(snapshot: &Snapshot) -> String {
 /// snapshot. Does nothing if this machine has no snapshots. Keeps the snapshots of a machine that stopped
 /// before this one started, because that may be this machine before a reinstall.
 fn leave_own<'a>(candidates: &mut Vec<&'a Snapshot>, machine: &str) -> Option<&'a Snapshot> {
-    let is_own = |one: &Snapshot| one.machine.as_ref().is_some_and(|one| twins::is_same(&one.id, machine));
+    let is_own = |one: &Snapshot| one.machine.as_ref().is_some_and(|one| one.is(machine));
     let own = *candidates.iter().rfind(|one| is_own(one))?;
     let began = own.machine.as_ref().map_or(own.time, |machine| machine.since);
     // This machine still exists, so a later machine is not its replacement, however long the gap.
@@ -357,6 +387,16 @@ fn namesakes(chosen: &Snapshot, candidates: &[&Snapshot], others: Option<&Snapsh
             format::timestamp(other.time)
         ),
         None => String::new(),
+    }
+}
+
+/// Says that the evidence `made` speaks against the date of `snapshot`.
+pub fn misdating(snapshot: &Snapshot, made: Made, is_skipped: bool) -> String {
+    let (snapshot, why) = (describe(snapshot), made.describe());
+    if is_skipped {
+        format!("skipped {snapshot}: {why}; use its id to choose it")
+    } else {
+        format!("{snapshot}, may be newer than its date: {why}; there is no earlier one")
     }
 }
 

@@ -1,20 +1,25 @@
 //! Distinguishes machines that share a host name, such as clones or containers called `localhost`.
 //!
-//! Each snapshot records its machine's id and the time of that machine's first snapshot. A reinstalled
-//! machine gets a new id and at first looks like a second machine, but must still find its old snapshots. So
-//! machines that were active during the same period are always distinct, whereas a machine that started after
-//! another stopped is merged with it once the earlier one has been silent for two weeks. All code that groups
-//! snapshots by host uses this rule, so that retention, look-up and rescue agree.
+//! Each snapshot records its machine's ids, its kernel's host name, and the time of its first snapshot. A
+//! difference in any id or name counts. A reinstalled or renamed machine at first looks like a second one, but
+//! must still find its old snapshots. So machines that were active during the same period are always distinct,
+//! whereas a machine that started after another stopped is merged with it once the earlier one has been silent
+//! for two weeks. All code that groups snapshots by host uses this rule, so that retention, look-up and rescue
+//! agree. Clones that differ in nothing show by their [`Tally`].
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::fs;
 use std::path::Path;
 
+use serde::{Deserialize, Serialize};
+
 use crate::base::hex;
 use crate::base::time::Timestamp;
 use crate::crypto::derive::random_bytes;
+use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::{Machine, Snapshot};
 use crate::sys::file::{atomic_write, create_private_dir};
+use crate::sys::process;
 
 /// The file in the state directory that holds the machine id if the system provides none.
 const ID_FILE: &str = "machine";
@@ -27,12 +32,57 @@ const NAME_CHARS: usize = 4;
 /// A machine is considered replaced once its last snapshot trails its host's newest by this much.
 const REPLACED_AFTER_SECONDS: i64 = 14 * 24 * 3600;
 /// This many single-snapshot machines are treated as one machine without lasting state: a container.
-const EPHEMERAL_MIN: usize = 3;
+pub const EPHEMERAL_MIN: usize = 3;
+/// A container that runs several jobs and keeps its id is gone within this time, and the next has another name.
+pub const BRIEF_SECONDS: i64 = 6 * 3600;
+/// The file with the host name under which this machine has made snapshots since that time.
+const NAME_FILE: &str = "machine-name";
+/// Separates the ids from the name.
+const NAME: char = '/';
 /// Separates the system id from the hardware id, which only root can read.
 const HARDWARE: char = '.';
 
-/// This machine's id, if it has one.
-pub fn own_id(state_dir: &Path) -> Option<String> {
+/// Counts the backups made with one state directory. Copies of the directory count on, each by itself.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Tally {
+    /// Random, and as old as the directory.
+    pub token: String,
+    pub count: u64,
+}
+
+impl Tally {
+    /// Counts a backup of `host`; `None` if that cannot be kept in `repository_dir`.
+    pub fn next(repository_dir: &Path, host: &str) -> Option<Self> {
+        let file = repository_dir.join(format!("tally-{}", host_for_key(host)));
+        let last: Option<Self> = fs::read(&file).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok());
+        let Self { token, count } =
+            last.unwrap_or_else(|| Self { token: hex::encode(&random_bytes::<8>()), count: 0 });
+        let next = Self { token, count: count.saturating_add(1) };
+        atomic_write(&file, &serde_json::to_vec(&next).ok()?).ok().map(|()| next)
+    }
+}
+
+impl Machine {
+    /// All that tells this machine from others, as [`is_same`] compares it.
+    pub fn identity(&self) -> String {
+        self.name.as_ref().map_or_else(|| self.id.clone(), |name| format!("{}{NAME}{name}", self.id))
+    }
+
+    pub fn is(&self, identity: &str) -> bool {
+        is_same(&self.identity(), identity)
+    }
+}
+
+/// This machine's [`Machine::identity`], if it has an id.
+pub fn own_identity(state_dir: &Path) -> Option<String> {
+    Some(format!("{}{NAME}{}", own_id(state_dir)?, own_name()))
+}
+
+fn own_name() -> String {
+    host_for_key(&process::host_name())
+}
+
+fn own_id(state_dir: &Path) -> Option<String> {
     let read = |path: &Path| Some(fs::read_to_string(path).ok()?.trim().to_owned());
     if let Some(text) = read(&state_dir.join(ID_FILE)).filter(|text| !text.is_empty()) {
         return Some(short(&text));
@@ -61,13 +111,19 @@ pub fn own(state_dir: &Path, repository_dir: &Path, now: Timestamp) -> Option<Ma
     let noted = noted.map(|seconds| Timestamp { seconds, nanos: 0 });
     // Older versions stored this time as the mtime of an empty file.
     let noted = noted.or_else(|| Some(fs::metadata(&file).ok()?.modified().ok()?.into()));
+    let (name, named) = (own_name(), fs::read_to_string(repository_dir.join(NAME_FILE)).ok());
+    // A clone has the files of its original, but begins now.
+    let noted = noted.filter(|_| named.as_ref().is_none_or(|named| *named == name));
+    if named.as_ref() != Some(&name) {
+        let _ = write(repository_dir, NAME_FILE, &name);
+    }
     // Keep `since` even if the clock is set back: it determines which sequence numbers are comparable.
     let since = noted.unwrap_or(now);
     if noted.is_none() {
         // If this write fails, the next snapshot tries again.
         let _ = write(repository_dir, SINCE_FILE, &since.seconds.to_string());
     }
-    Some(Machine { id, since, sequence: None })
+    Some(Machine { id, since, sequence: None, name: Some(name), tally: None })
 }
 
 /// Hashes `text` into a short id that does not reveal it.
@@ -76,16 +132,25 @@ fn short(text: &str) -> String {
     hex::encode(&hash.as_bytes()[..8])
 }
 
-/// The system part and the hardware part of an id.
-fn parts(id: &str) -> (&str, Option<&str>) {
+/// The ids and the name in an identity.
+fn halves(identity: &str) -> (&str, Option<&str>) {
+    identity.split_once(NAME).map_or((identity, None), |(id, name)| (id, Some(name)))
+}
+
+/// The system's id and the hardware's.
+fn parts(identity: &str) -> (&str, Option<&str>) {
+    let id = halves(identity).0;
     id.split_once(HARDWARE).map_or((id, None), |(system, hardware)| (system, Some(hardware)))
 }
 
-/// True if two ids can belong to one machine. An id generated without root privileges lacks the hardware
-/// part, which is then not compared.
+/// True if two identities can belong to one machine. Only root can read the hardware's id, and earlier releases
+/// record no name: what one of them lacks is not compared.
 pub fn is_same(one: &str, other: &str) -> bool {
+    let names = halves(one).1.zip(halves(other).1);
     let ((one, hardware), (other, others)) = (parts(one), parts(other));
-    one == other && hardware.zip(others).is_none_or(|(one, other)| one == other)
+    one == other
+        && hardware.zip(others).is_none_or(|(one, other)| one == other)
+        && names.is_none_or(|(one, other)| one.eq_ignore_ascii_case(other))
 }
 
 /// The period during which a machine made snapshots.
@@ -104,10 +169,31 @@ pub fn distinguish<'a>(snapshots: impl Iterator<Item = &'a mut Snapshot>) {
     for snapshot in snapshots {
         hosts.entry(snapshot.host.clone()).or_default().push(snapshot);
     }
-    for snapshots in hosts.into_values() {
+    for mut snapshots in hosts.into_values() {
+        drop_changing_names(&mut snapshots);
         let names = lines(&spans(&snapshots));
         for snapshot in snapshots {
-            snapshot.twin = snapshot.machine.as_ref().and_then(|machine| names.get(&machine.id).cloned());
+            snapshot.twin =
+                snapshot.machine.as_ref().and_then(|machine| names.get(&machine.identity()).cloned());
+        }
+    }
+}
+
+/// Leaves out the names of a machine that changes them all the time, as a container or a laptop may. Its tally
+/// rises all along, which that of clones does not.
+fn drop_changing_names(snapshots: &mut [&mut Snapshot]) {
+    let mut states: BTreeMap<(String, String), Vec<&mut Machine>> = BTreeMap::new();
+    for machine in snapshots.iter_mut().filter_map(|one| one.machine.as_mut()) {
+        if let Some(tally) = &machine.tally {
+            states.entry((machine.id.clone(), tally.token.clone())).or_default().push(machine);
+        }
+    }
+    for mut made in states.into_values() {
+        let count = |machine: &Machine| machine.tally.as_ref().map(|tally| tally.count);
+        made.sort_by_key(|machine| machine.sequence);
+        let rises = made.windows(2).all(|pair| count(pair[0]) < count(pair[1]) || pair[0] == pair[1]);
+        if rises && made.chunk_by(|one, next| one.name == next.name).count() >= EPHEMERAL_MIN {
+            made.iter_mut().for_each(|machine| machine.name = None);
         }
     }
 }
@@ -117,7 +203,8 @@ fn spans(snapshots: &[&mut Snapshot]) -> Vec<Span> {
     for snapshot in snapshots {
         // Skip snapshots that predate machine ids: they are no evidence of another machine.
         let Some(machine) = &snapshot.machine else { continue };
-        match spans.iter_mut().find(|span| span.machine == machine.id) {
+        let identity = machine.identity();
+        match spans.iter_mut().find(|span| span.machine == identity) {
             Some(span) => {
                 span.first = span.first.min(machine.since);
                 span.last = span.last.max(snapshot.time);
@@ -126,7 +213,7 @@ fn spans(snapshots: &[&mut Snapshot]) -> Vec<Span> {
             None => {
                 let (first, last) = (machine.since.min(snapshot.time), snapshot.time);
                 let is_single = first.seconds == last.seconds;
-                spans.push(Span { machine: machine.id.clone(), first, last, is_single });
+                spans.push(Span { machine: identity, first, last, is_single });
             }
         }
     }
@@ -143,9 +230,16 @@ fn lines(spans: &[Span]) -> HashMap<String, String> {
     let is_temporary = spans.iter().filter(|span| span.is_single).count() >= EPHEMERAL_MIN;
     let mut lines: Vec<Line<'_>> = Vec::new();
     for span in spans {
+        let is_brief = |one: &&Span| {
+            halves(&one.machine).0 == halves(&span.machine).0
+                && one.last.seconds - one.first.seconds <= BRIEF_SECONDS
+        };
+        let come_and_go = is_brief(&span) && spans.iter().filter(is_brief).count() >= EPHEMERAL_MIN;
         let is_predecessor = |one: &Span| {
             let is_silent = newest.saturating_sub(one.last.seconds) > REPLACED_AFTER_SECONDS;
-            one.last < span.first && (is_silent || (is_temporary && one.is_single && span.is_single))
+            let is_container =
+                is_temporary && one.is_single && span.is_single || come_and_go && is_brief(&one);
+            one.last < span.first && (is_silent || is_container)
         };
         let matches = |one: &&Span| is_same(&one.machine, &span.machine);
         let is_clone = |one: &&Span| {
@@ -166,9 +260,14 @@ fn lines(spans: &[Span]) -> HashMap<String, String> {
         return HashMap::new();
     }
     let (mut names, mut taken) = (HashMap::new(), HashSet::new());
-    for line in lines {
-        let first = &line[0].machine;
-        let mut name: String = first.chars().take(NAME_CHARS).collect();
+    for (at, line) in lines.iter().enumerate() {
+        let (first, last) = (&line[0].machine, &line[line.len() - 1].machine);
+        let others = || lines.iter().enumerate().filter(|(other, _)| *other != at).flat_map(|(_, line)| line);
+        let has_clone = others().any(|other| is_same(halves(&other.machine).0, halves(last).0));
+        let own_name = halves(last).1.filter(|_| has_clone);
+        let own_name = own_name.filter(|name| others().all(|other| halves(&other.machine).1 != Some(name)));
+        let mut name: String =
+            own_name.map_or_else(|| first.chars().take(NAME_CHARS).collect(), str::to_owned);
         // Clones share the start of their ids, so later clones add a hash of the whole id.
         while !taken.insert(name.clone()) {
             name.push_str(&short(first)[..NAME_CHARS]);

@@ -195,6 +195,29 @@ fn decode_record(keyring: &Keyring, number: u64, body: &[u8]) -> Result<Option<E
     Ok((certificate.role >= Role::Maintainer).then_some(epoch))
 }
 
+/// Whether `body` is a record that readers pass over, because no maintainer has signed it.
+pub fn is_ignored(keyring: &Keyring, key: &str, body: &[u8]) -> bool {
+    parse_record_key(key).is_some_and(|number| matches!(decode_record(keyring, number, body), Ok(None)))
+}
+
+/// The snapshots in the ledger of any record that is stored, as far as those can be read.
+pub fn all_ledgers(client: &Client, keyring: &Keyring) -> Result<HashSet<SnapshotId>, EpochError> {
+    let numbers: HashSet<u64> =
+        client.list(PREFIX).map_err(EpochError::Store)?.iter().filter_map(number_of).collect();
+    let (mut found, mut names) = (HashSet::new(), HashSet::new());
+    for number in numbers {
+        let ledger = read_record(client, keyring, number).and_then(|epoch| match epoch {
+            Some(epoch) if names.insert(epoch.ledger) => read_ledger(client, &epoch),
+            _ => Ok(HashSet::new()),
+        });
+        match ledger {
+            Err(error) if error.is_loss() => {}
+            ledger => found.extend(ledger?),
+        }
+    }
+    Ok(found)
+}
+
 /// Whether `body` is a valid record or list for `key`.
 pub fn is_sound(keyring: &Keyring, key: &str, body: &[u8]) -> bool {
     match (parse_record_key(key), ListName::parse_key(key)) {

@@ -68,7 +68,7 @@ pub struct Decision {
 
 impl Decision {
     /// The snapshots for which this decision cancels `other`.
-    fn cancels<'a>(&'a self, other: &'a Decision) -> impl Iterator<Item = SnapshotId> {
+    pub fn cancels<'a>(&'a self, other: &'a Decision) -> impl Iterator<Item = SnapshotId> {
         let is_unaware = other.kind == DecisionKind::Forget && !other.after.contains(&self.name);
         let applies = self.kind == DecisionKind::Undo && (is_unaware || self.undoes.contains(&other.name));
         let theirs: HashSet<_> = if applies { other.snapshots.iter().collect() } else { HashSet::new() };

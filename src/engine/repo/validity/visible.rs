@@ -2,8 +2,8 @@
 //!
 //! A snapshot is *void* if its signing key had been removed, or if a garbage collection overtook its backup,
 //! which was then never acknowledged and may lack chunks. It is *forgotten* if a maintainer decided so. All
-//! others are visible. A snapshot voided by a collection never becomes valid again, even if a copy of it
-//! reappears.
+//! others are visible. A snapshot voided by a collection stays void if a copy of it reappears: only a
+//! recovery that has brought back its data can `amend` that.
 
 use std::collections::{BTreeSet, HashSet};
 

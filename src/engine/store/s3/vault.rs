@@ -155,7 +155,12 @@ impl S3Store {
         for version in &mut found {
             version.modified = time_in(&version.id, now).unwrap_or(version.modified);
         }
+        // Random ids could pass for those of SeaweedFS, but not all of them.
+        let times: Option<Vec<Timestamp>> = found.iter().map(seaweed_time).collect();
+        found.iter_mut().zip(times.iter().flatten()).for_each(|(version, time)| version.modified = *time);
         newest_first(&mut found);
+        // People name whole seconds, and mean all of that second.
+        found.iter_mut().filter(|_| times.is_some()).for_each(|version| version.modified.nanos = 0);
         Ok(found)
     }
 
@@ -242,18 +247,30 @@ fn has_wrong_root(response: &HttpResponse) -> bool {
     response.status().is_success() && body.contains("<ObjectLockRetention")
 }
 
+/// No id with a time in it is older.
+const YEAR_2023_SECONDS: i64 = 1_672_531_200;
+
 /// The creation time in a version id that is a ULID (<https://github.com/ulid/spec>).
 ///
 /// Versity's gateway uses such ids, and lists wrong dates: an old version has the time when it was replaced,
 /// and a delete marker has the time of the object that it hides.
 fn time_in(id: &VersionId, now: Timestamp) -> Option<Timestamp> {
     const DIGITS: &str = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
-    const YEAR_2023_SECONDS: i64 = 1_672_531_200;
+
     let digits: Vec<usize> = id.0.chars().map(|digit| DIGITS.find(digit)).collect::<Option<_>>()?;
     let millis = digits.iter().take(10).fold(0, |sum, digit| sum * 32 + *digit as i64);
     let time = Timestamp { seconds: millis / 1000, nanos: (millis % 1000) as u32 * 1_000_000 };
     // An id that only resembles a ULID gives an implausible time.
     (digits.len() == 26 && (YEAR_2023_SECONDS..now.seconds + 86_400).contains(&time.seconds)).then_some(time)
+}
+
+/// The creation time in a version id of SeaweedFS, which lists a version with the time when its lock was last
+/// renewed. The first 16 of its 32 hexadecimal digits count nanoseconds down from the largest signed number.
+fn seaweed_time(version: &ObjectVersion) -> Option<Timestamp> {
+    let digits = version.id.0.get(..16).filter(|_| version.id.0.len() == 32)?;
+    let nanos = i64::MAX.checked_sub(i64::from_str_radix(digits, 16).ok()?)?;
+    let time = Timestamp { seconds: nanos / 1_000_000_000, nanos: (nanos % 1_000_000_000) as u32 };
+    (YEAR_2023_SECONDS..=version.modified.seconds + 1).contains(&time.seconds).then_some(time)
 }
 
 /// Sorts by key, and the versions of each key newest first.

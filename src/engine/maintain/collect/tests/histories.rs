@@ -1,5 +1,6 @@
 //! Histories of one step after the other, in which records are lost, damaged and put back. `check` and
-//! `prune` must agree on each, and a model says which losses leave a trace.
+//! `prune` must agree on each, and a model says which losses leave a trace and which part of a log is needed.
+//! Machines are cloned, and replicas miss what happens. `tests/suite/histories.rs` adds copies and policies.
 
 use std::time::Duration;
 
@@ -12,20 +13,30 @@ use crate::base::time::Clock as _;
 use crate::maintain::check::report::{CheckReport, Severity};
 use crate::maintain::check::{self, CheckOptions};
 use crate::maintain::collect::error::CollectError;
+use crate::maintain::collect::log;
 use crate::maintain::collect::report::Ending;
+use crate::maintain::collect::tests::replicas::client_of;
 use crate::maintain::collect::tests::world::World;
 use crate::repo::open::Repository;
 use crate::repo::read::damage;
+use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::remembered;
 use crate::repo::snapshot::{Snapshot, object_key};
 use crate::repo::validity::forget::{self, New};
 use crate::repo::validity::visible;
+use crate::repo::wal::base;
+use crate::repo::wal::name::{Lsn, Stored, Summary, segment_name};
 use crate::store::BlockingStore as _;
 use crate::store::key::Key;
 
 /// The host name of each machine that backs up. One more machine only maintains.
 const HOSTS: [&str; 3] = ["twin", "twin", "single"];
-const LOSSES: [&str; 3] = ["snapshot-missing", "chain-gap", "chain-head"];
+const LOSSES: [&str; 5] =
+    ["snapshot-missing", "chain-gap", "chain-head", "snapshot-unlisted", "snapshot-returned"];
+/// The windows of two jobs for one cluster, in seconds of the test's clock.
+const WINDOWS: [i64; 2] = [40, 2];
+const SYSTEM: u64 = 7;
+const SIZE_BITS: u32 = 24;
 
 /// Numbers choose a machine, or one of the snapshots that the step can apply to, from the newest.
 #[derive(Clone, Copy, Debug)]
@@ -40,6 +51,12 @@ enum Step {
     PutBack(usize),
     Accept(usize),
     LoseState(usize),
+    /// The second machine gets the state directory of the first.
+    Clone,
+    /// A base backup by one of the jobs, and a segment of the log.
+    Base(usize),
+    /// This replica is out of reach for backups and decisions; 0 for none.
+    Miss(usize),
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,9 +88,52 @@ struct History {
     world: World,
     made: Vec<Made>,
     was_harmed: bool,
+    /// For each segment of the log: its key, and the job and the index in `made` of its base backup.
+    log: Vec<(Key, usize, usize)>,
+    away: Option<usize>,
 }
 
 impl History {
+    fn on(world: World) -> Self {
+        Self { world, made: Vec::new(), was_harmed: false, log: Vec::new(), away: None }
+    }
+
+    /// The repository as a machine sees it while a replica may be away.
+    fn afar(&self, machine: usize) -> Repository {
+        self.world.repository(&machine.to_string(), client_of(&self.world.stores, self.away))
+    }
+
+    fn base(&mut self, job: usize) {
+        let number = self.log.len() as u64 + 1;
+        let [start, end] = [40, 400].map(|offset| Lsn((number << SIZE_BITS) + offset));
+        let details = [(base::SYSTEM, SYSTEM.to_string()), (base::WINDOW, WINDOWS[job].to_string())];
+        self.world.known().attachments.push(Attachment {
+            name: format!("job{job}"),
+            engine: Some(base::ENGINE.into()),
+            position: Some(format!("{start} to {end}, timeline 1")),
+            details: details.map(|(name, value)| (name.to_owned(), value)).into(),
+            ..Attachment::default()
+        });
+        let summary = Summary { size_bits: SIZE_BITS, last_commit: None, has_point: false };
+        let key =
+            Stored::key_for(SYSTEM, &segment_name(1, number, SIZE_BITS), &[0; 16], Some(summary)).unwrap();
+        self.afar(2).client().create(&key, Bytes::from_static(b"log")).unwrap();
+        self.log.push((key, job, self.made.len()));
+        self.back_up(2);
+    }
+
+    /// Expires the log, which must leave all that the longer window needs.
+    fn expire_log(&self, machine: usize) {
+        let is_owed = |(_, job, at): &&(Key, usize, usize)| *job == 0 && self.made[*at].is_owed();
+        let owed: Vec<usize> = self.log.iter().filter(is_owed).map(|(.., at)| *at).collect();
+        let time = |at: &usize| self.made[*at].snapshot.finished.seconds;
+        let anchor = owed.last().and_then(|last| owed.iter().rfind(|at| time(at) <= time(last) - WINDOWS[0]));
+        let expired = log::expire(&self.machine(machine), false, &[], self.world.clock.now()).unwrap();
+        for (key, _, at) in &self.log {
+            let is_needed = anchor.or(owed.first()).is_some_and(|first| at >= first);
+            assert!(!is_needed || expired.iter().all(|meta| meta.key != *key), "{key} was needed");
+        }
+    }
     fn machine(&self, number: usize) -> Repository {
         self.world.repository(&number.to_string(), self.world.client())
     }
@@ -90,14 +150,19 @@ impl History {
             Step::Backup(machine) => self.back_up(machine),
             Step::Forget(number) => {
                 let at = self.choose(number, |one| one.harm != Some(Harm::Lost) && !one.is_protected)?;
-                self.world.forget(&self.world.plain(), self.made[at].snapshot.id).unwrap();
+                self.world.forget(&self.afar(HOSTS.len()), self.made[at].snapshot.id).unwrap();
                 self.made[at].is_forgotten = true;
             }
             Step::Protect(number) => {
                 let at = self.choose(number, |one| one.harm.is_none() && one.is_owed())?;
                 let new = New::protect(&[self.made[at].snapshot.id], None);
-                forget::decide(&self.world.client(), self.world.keyring(), new, self.world.clock.now())
-                    .unwrap();
+                forget::decide(
+                    self.afar(HOSTS.len()).client(),
+                    self.world.keyring(),
+                    new,
+                    self.world.clock.now(),
+                )
+                .unwrap();
                 self.made[at].is_protected = true;
             }
             Step::Prune(machine, seconds) => self.prune(machine, seconds),
@@ -113,6 +178,20 @@ impl History {
             }
             Step::PutBack(number) => self.put_back(self.choose(number, |one| one.harm.is_some())?),
             Step::Accept(machine) => self.accept(machine),
+            Step::Clone => {
+                let [from, to] = [0, 1].map(|machine| self.machine(machine).state_dir());
+                let _ = std::fs::remove_dir_all(&to);
+                let mut copy = std::process::Command::new("cp");
+                assert!(!from.exists() || copy.arg("-a").args([&from, &to]).status().unwrap().success());
+                let mut known = self.world.known();
+                let parent = known.parents.get(&from).copied();
+                known.parents.remove(&to);
+                known.parents.extend(parent.map(|parent| (to, parent)));
+            }
+            Step::Base(job) => self.base(job),
+            Step::Miss(replica) => {
+                self.away = Some(replica).filter(|at| (1..self.world.stores.len()).contains(at))
+            }
             Step::LoseState(machine) => {
                 let state = self.machine(machine).state_dir();
                 self.world.known().parents.remove(&state);
@@ -124,7 +203,7 @@ impl History {
 
     fn back_up(&mut self, machine: usize) {
         let contents = [self.made.len() as u64];
-        let snapshot = self.world.back_up_as(HOSTS[machine], &self.machine(machine), &contents).unwrap();
+        let snapshot = self.world.back_up_as(HOSTS[machine], &self.afar(machine), &contents).unwrap();
         let key = object_key(&snapshot.host, &snapshot.id).unwrap();
         let body = self.world.store.get_now(&key, u64::MAX).unwrap();
         let (is_forgotten, is_protected, is_recorded, is_given_up) = Default::default();
@@ -212,6 +291,7 @@ impl History {
             one.is_given_up = one.harm.is_some();
             one.is_recorded |= ending == Ending::Done;
         }
+        self.expire_log(machine);
     }
 
     /// Whether the store shows that `one` exists, even if it is lost.
@@ -219,7 +299,8 @@ impl History {
         let is_in_ruins =
             |other: &Made| other.harm == Some(Harm::Damaged) && other.snapshot.host == one.snapshot.host;
         let has_ruins = self.made.iter().any(is_in_ruins);
-        one.harm == Some(Harm::Damaged)
+        self.world.announces
+            || one.harm == Some(Harm::Damaged)
             || one.is_recorded
             || one.is_protected
             || self.is_followed(one, has_ruins)
@@ -238,8 +319,8 @@ impl History {
     }
 }
 
-fn play(steps: &[Step]) {
-    let mut history = History { world: World::new(), made: Vec::new(), was_harmed: false };
+fn play(steps: &[Step], replicas: usize, announces: bool) {
+    let mut history = History::on(World { announces, ..World::on(replicas) });
     for step in steps.iter().chain(&[Step::Prune(HOSTS.len(), None)]) {
         history.take(*step);
     }
@@ -254,6 +335,9 @@ fn ordinary() -> impl Strategy<Value = Step> {
         4 => (0..=HOSTS.len(), proptest::option::of(2..9u64))
             .prop_map(|(machine, time)| Step::Prune(machine, time)),
         1 => (0..=HOSTS.len()).prop_map(Step::LoseState),
+        1 => Just(Step::Clone),
+        5 => (0..WINDOWS.len()).prop_map(Step::Base),
+        2 => (0..3usize).prop_map(Step::Miss),
     ]
 }
 
@@ -281,14 +365,14 @@ proptest! {
 
     #[test]
     fn check_reports_a_loss_exactly_when_prune_refuses_and_what_is_put_back_restores(
-        steps in proptest::collection::vec(any_step(), 8..30)
+        steps in proptest::collection::vec(any_step(), 8..30), announces: bool
     ) {
-        play(&steps);
+        play(&steps, 1, announces);
     }
 
     #[test]
-    fn an_ordinary_life_raises_no_alarm(steps in proptest::collection::vec(ordinary(), 8..24)) {
-        play(&steps);
+    fn an_ordinary_life_raises_no_alarm(steps in proptest::collection::vec(ordinary(), 8..24), has_replicas: bool) {
+        play(&steps, if has_replicas { 3 } else { 1 }, true);
     }
 }
 
@@ -311,7 +395,7 @@ fn losses_that_are_easily_taken_for_something_else_stop_prune() {
         // After an older record was put back, and so seems the newest.
         &[backup, backup, Lose(1), Step::PutBack(0), backup, Lose(1)],
     ] {
-        let mut history = History { world: World::new(), made: Vec::new(), was_harmed: false };
+        let mut history = History::on(World::new());
         steps.iter().for_each(|step| history.take(*step).unwrap());
         let pruned = history.prune_as_check_says(3, None);
         assert!(matches!(pruned, Err(CollectError::Lost { .. })), "{steps:?}: {pruned:?}");

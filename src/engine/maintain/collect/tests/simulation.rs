@@ -306,7 +306,9 @@ impl Run<'_> {
                     .flat_map(|(entry, _)| &entry.snapshot)
                     .any(|one| one.id == *id && one.previous == rot)
             };
-            let is_excused = matches!(trace, Trace::Gap { next, .. } if follows_rot(next));
+            // A backup that was overtaken, and died before it could say so, looks like one that was missed.
+            let is_excused = matches!(trace, Trace::Gap { next, .. } if follows_rot(next))
+                || matches!(trace, Trace::Returned { id, .. } | Trace::Finished { id, .. } if !self.world.known().acknowledged.contains(id));
             assert!(is_excused, "false alarm: {trace:?} in {census:?}");
             known.accepted.insert(format!("{} {}", trace.code(), trace.object()), trace.parts());
         }
@@ -350,7 +352,12 @@ fn play(seed: u64, replicas: usize, without: Without, repacked: &AtomicU64) -> u
     let mut dice = Dice::new(seed);
     let repack = seed.is_multiple_of(3).then_some(RepackLimits { max_unused_percent: 0.0, max_bytes: None });
     let run = Run {
-        world: World { ignores_the_floor: without == Without::Floor, repack, ..World::on(replicas) },
+        world: World {
+            ignores_the_floor: without == Without::Floor,
+            announces: without == Without::Nothing && seed % 4 < 2,
+            repack,
+            ..World::on(replicas)
+        },
         stage: Stage::new(PROCESSES),
         without,
         dice: Mutex::new(Dice::new(seed ^ 1)),

@@ -27,6 +27,7 @@ use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::NewSlot;
 use crate::repo::open::{LocalPaths, OpenError, Repository};
 use crate::repo::read::IndexedRepository;
+use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::chain::{Chain, ChainError};
 use crate::repo::snapshot::session::{Session, SessionError, parse_session_key, until_valid};
 use crate::repo::snapshot::{RootChunks, SCHEMA, Snapshot, Statistics};
@@ -86,6 +87,8 @@ pub struct Known {
     /// Snapshots whose records are lost or damaged at the moment, and those whose records ever were.
     pub away: HashSet<SnapshotId>,
     pub harmed: HashSet<SnapshotId>,
+    /// What the next snapshot has beside its files.
+    pub attachments: Vec<Attachment>,
 }
 
 pub struct World {
@@ -99,6 +102,8 @@ pub struct World {
     pub ignores_the_floor: bool,
     /// If set, a backup puts all its files into one pack, so that there is something to repack.
     pub repack: Option<RepackLimits>,
+    /// If not set, backups do not announce their snapshots, like those of earlier releases.
+    pub announces: bool,
     pub max_time: Option<Duration>,
     pub takes_over: bool,
     /// If not set, a collection makes do with a quorum of replicas, which the protocol has to survive.
@@ -129,6 +134,7 @@ impl World {
             interrupt,
             ignores_the_floor: false,
             repack: None,
+            announces: false,
             max_time: None,
             takes_over: false,
             demands_all: replicas == 1,
@@ -235,6 +241,9 @@ impl World {
             encode_entry(&file(&format!("{content:03}"), vec![id], size), &mut tree).unwrap();
         }
         let root = ChunkList { ids: put(ChunkKind::Meta, vec![tree])?, indirect: false };
+        if self.announces {
+            session.publish_last(keyring, &mut SegmentRows::default())?;
+        }
         let segments = session.segments();
         let time = self.clock.now();
         let (host, state) =
@@ -264,7 +273,7 @@ impl World {
             epoch: session.epoch(),
             faults: 0,
             statistics: Statistics::default(),
-            attachments: vec![],
+            attachments: std::mem::take(&mut self.known().attachments),
             tool: "test".into(),
             signer: None,
             origin: None,
@@ -274,6 +283,7 @@ impl World {
             follows_loss: false,
             machine: None,
             twin: None,
+            dating: Default::default(),
         };
         chain.link(&mut snapshot);
         self.known().snapshots.insert(snapshot.id, (snapshot.epoch, needed));

@@ -29,6 +29,11 @@ pub fn is_renewal(key: &str) -> bool {
     parts.is_some_and(|(slot, digits)| SlotName::parse(slot).is_some() && hex::decode::<4>(digits).is_some())
 }
 
+/// The key of the certificate of `slot`.
+pub fn name_of(slot: &str) -> String {
+    format!("{KEYS_PREFIX}{slot}{SUFFIX}")
+}
+
 fn key_of(slot: &str, suffix: &str) -> Result<Key, SlotError> {
     Key::new(format!("{KEYS_PREFIX}{slot}{suffix}")).map_err(|source| SlotError::store(slot, source))
 }

@@ -1,6 +1,8 @@
 //! Recognises, verifies and deletes the files that accompany key slots: certificates, rotated keys, removal
 //! records, and lists of key generations.
 
+use crate::crypto::sign::PublicKey;
+use crate::repo::config::RepositoryId;
 use crate::repo::config::{Generation, generations};
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::certificates::{self, is_renewal, renewal_key};
@@ -33,10 +35,14 @@ pub fn needed_by<'a>(key: &'a str, newest: &Generation) -> Option<&'a str> {
 
 /// Whether `body` is valid for the object `key` below `keys/`; `None` if only its owner can verify it.
 pub fn is_sound(keyring: &Keyring, key: &str, body: &[u8]) -> Option<bool> {
+    is_sound_for(keyring.signer(), keyring.repository(), key, body)
+}
+
+/// Like [`is_sound`], for the repository `id` with this `root` key.
+pub fn is_sound_for(root: &PublicKey, id: RepositoryId, key: &str, body: &[u8]) -> Option<bool> {
     if key.starts_with(generations::PREFIX) {
-        return Some(generations::is_signed(body, keyring.signer()));
+        return Some(generations::is_sound(key, body, root));
     }
-    let (root, id) = (keyring.signer(), keyring.repository());
     let slot_of = |suffix| key.strip_prefix(KEYS_PREFIX).and_then(|name| name.strip_suffix(suffix));
     if let Some(slot) = slot_of(removal::SUFFIX) {
         return Some(removal::decode(root, id, slot, body).is_some());

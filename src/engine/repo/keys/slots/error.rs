@@ -64,6 +64,10 @@ pub enum SlotError {
     Early { slots: Vec<String> },
     #[error("the keys were rotated by somebody else at the same time; nothing is left to do")]
     Rotated,
+    #[error(
+        "the last rotation of the keys was deleted from the bucket; bring it back with `lifeboat recover`"
+    )]
+    HiddenRotation,
     #[error("the key slots cannot be listed")]
     List { source: Box<StoreError> },
     #[error("there is no key slot {name} at {location}; `lifeboat key list` shows what there is")]
@@ -103,6 +107,7 @@ impl SlotError {
                 ErrorKind::Damage
             }
             SlotError::Rotated => ErrorKind::Busy,
+            SlotError::HiddenRotation => ErrorKind::Damage,
             SlotError::Key(source) => source.kind(),
             SlotError::Open { source, .. } | SlotError::Seal { source, .. } => source.kind(),
             SlotError::Store { source, .. }

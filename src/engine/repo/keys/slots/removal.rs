@@ -35,13 +35,17 @@ struct Removal {
     slot: String,
 }
 
+/// The key of the record that `slot` was removed.
+pub fn name_of(slot: &str) -> String {
+    format!("{KEYS_PREFIX}{slot}{SUFFIX}")
+}
+
 /// Writes a removal record for `slot`, signed with `keyring`. Idempotent.
 pub(super) fn note(client: &Client, keyring: &Keyring, slot: &str) -> Result<(), SlotError> {
     let body = Removal { schema: SCHEMA.into(), slot: slot.into() };
     // Serialising two strings cannot fail.
     let body = record::encode(keyring, SIGN_CONTEXT, &body).expect("serialisable");
-    let key =
-        Key::new(format!("{KEYS_PREFIX}{slot}{SUFFIX}")).map_err(|source| SlotError::store(slot, source))?;
+    let key = Key::new(name_of(slot)).map_err(|source| SlotError::store(slot, source))?;
     match spare::create(client, &key, Bytes::from(body)) {
         Ok(()) | Err(StoreError::AlreadyExists { .. }) => Ok(()),
         Err(source) => Err(SlotError::store(slot, source)),
@@ -88,7 +92,7 @@ pub(in crate::repo) fn is_removed(client: &Client, public: &PublicHalves, slot: 
         let by = decode(&public.signer, public.id, slot, body).ok_or(())?;
         (by.role == Role::Restorer || own == Some(by.public_key)).then_some(()).ok_or(())
     };
-    let key = Key::new(format!("{KEYS_PREFIX}{slot}{SUFFIX}"));
+    let key = Key::new(name_of(slot));
     key.is_ok_and(|key| spare::get_verified(client, &key, limits::SLOT_MAX_BYTES, decode).is_ok())
 }
 

@@ -41,5 +41,6 @@ pub fn snapshot(number: u8, host: &str, job: Option<&str>, days: i64) -> Snapsho
         follows_loss: false,
         machine: None,
         twin: None,
+        dating: Default::default(),
     }
 }

@@ -156,7 +156,7 @@ fn latest_is_what_a_machine_made_last_even_if_its_clock_was_slow() {
     let machine = Some(crate::repo::snapshot::Machine {
         id: "aaaa".into(),
         since: Timestamp::default(),
-        sequence: None,
+        ..Default::default()
     });
     let made = |number, days| Snapshot { machine: machine.clone(), ..snapshot(number, "web1", None, days) };
     // The date of the last one was chosen.

@@ -234,6 +234,10 @@ impl Fake {
         self.state.lock().unwrap().flooded
     }
 
+    pub fn list_in_pages_of(&self, objects: usize) {
+        self.state.lock().unwrap().page_size = objects;
+    }
+
     pub fn list_without_end(&self) {
         self.state.lock().unwrap().endless_listing = true;
     }

@@ -1,0 +1,66 @@
+//! What a copy needs beside its snapshots to stand in for the original, and the look at the result.
+
+use std::collections::HashSet;
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::time::Clock as _;
+use crate::cli::commands::copy::{Args, Row};
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::remake::copy::CopyResult;
+use crate::repo::hosts::members;
+use crate::repo::open::Repository;
+use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::{Skipped, SnapshotList};
+use crate::runbook::library;
+use crate::sys::clock::SystemClock;
+
+/// Lets the target judge the hosts of `copied` by their own objectives, and know who is retired.
+pub(super) fn notes(context: &Context, repositories: (&Repository, &Repository), copied: &[Snapshot]) {
+    let hosts = copied.iter().map(|snapshot| snapshot.host.as_str()).collect();
+    if let Err(error) = members::copy_notes(repositories, &hosts, SystemClock.now()) {
+        let failure = Failure::from(error);
+        context
+            .output
+            .warning(&format!("the objectives of the hosts were not copied: {}", failure.message()));
+    }
+}
+
+/// Copies the runbooks and the published files, and returns the names of those that were new.
+pub(super) fn published(
+    args: &Args,
+    context: &Context,
+    repositories: (&Repository, &Repository),
+    copied: &[Snapshot],
+) -> Result<Vec<String>, Failure> {
+    let is_whole = args.snapshots.is_empty() && args.filter.filter() == Default::default();
+    let is_wanted = |host: &str| is_whole || copied.iter().any(|one| one.host == host);
+    let mut names = Vec::new();
+    for (name, result) in library::copy(repositories, is_wanted, args.dry_run)? {
+        match result.map_err(|error| Failure::from(&error)) {
+            Ok(()) => names.push(name),
+            Err(failure) => {
+                let kind =
+                    if failure.kind() == ErrorKind::Damage { ErrorKind::Damage } else { ErrorKind::Partial };
+                context.skip(&Skipped { text: format!("not copied: {name}: {}", failure.message()), kind });
+            }
+        }
+    }
+    Ok(names)
+}
+
+/// Fails unless the store of `target` lists every copy of `rows`, whatever this machine remembers.
+pub(super) fn prove(target: &Repository, rows: &[Row]) -> Result<(), Failure> {
+    let listed = SnapshotList::read(target.client(), target.keyring())?.snapshots;
+    let listed: HashSet<_> = listed.iter().map(|one| one.id).collect();
+    let made = rows.iter().filter_map(|row| {
+        if let CopyResult::Copied { copy, .. } = &row.fate { Some((row, copy)) } else { None }
+    });
+    match made.into_iter().find(|(_, copy)| !listed.contains(copy)) {
+        Some((row, _)) => {
+            let text = format!("{} does not list the copy of {}", target.client().location(), row.name);
+            Err(Failure::new(ErrorKind::Damage, text).hint("run `lifeboat check` there"))
+        }
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,338 @@
+//! What `recover` says: what differs, what it did, and what it found when it looked at the result.
+
+use std::time::Duration;
+
+use serde::Serialize;
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::time::{Clock as _, Timestamp};
+use crate::cli::context::Context;
+use crate::cli::exit::{CommandResult, Failure};
+use crate::maintain::check::report::Severity;
+use crate::maintain::lock::extend::ObjectFailure;
+use crate::maintain::recover::apply::{Copied, Recovered};
+use crate::maintain::recover::history::{Change, Stack};
+use crate::maintain::recover::plan::Plan;
+use crate::maintain::recover::proof::Proof;
+use crate::maintain::recover::revive::GivenUp;
+use crate::store::kind::ObjectKind;
+use crate::store::past;
+use crate::sys::clock::SystemClock;
+use crate::text::{escape, format};
+
+/// Maximum number of lines in a list without `--verbose`.
+const SHOWN: usize = 10;
+const NAMED_MAX: usize = 100_000;
+
+pub enum Ending {
+    /// Nothing was changed.
+    Planned,
+    /// An object could not be written.
+    Failed,
+    /// The objects are back, and what follows has failed.
+    Stopped(Failure),
+    /// There is no key to look with.
+    Unproven {
+        is_complete: bool,
+    },
+    Proven {
+        proof: Box<Proof>,
+        is_behind: bool,
+    },
+}
+
+pub struct Report<'a> {
+    pub plan: &'a Plan,
+    pub as_of: Option<Timestamp>,
+    /// The indices of the stores that are mended.
+    pub chosen: &'a [usize],
+    /// One for each of `chosen`, with `--apply`.
+    pub applied: Vec<Recovered>,
+    pub copied: Option<(Copied, &'a String)>,
+    pub ending: Ending,
+}
+
+/// `lifeboat recover` with `words`, and with the options that were typed to name the repository and its key.
+pub fn command(words: &[&str]) -> String {
+    let mut typed = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned());
+    let mut kept = Vec::new();
+    while let Some(word) = typed.next() {
+        match word.split('=').next().unwrap_or_default() {
+            "--as-of" | "--to" if !word.contains('=') => drop(typed.next()),
+            "--as-of" | "--to" | "--apply" | "--keys" | "--json" => {}
+            _ => kept.push(word),
+        }
+    }
+    if !kept.iter().any(|word| word == "recover") {
+        return ["lifeboat", "recover"].iter().chain(words).copied().collect::<Vec<_>>().join(" ");
+    }
+    let all = kept.iter().map(String::as_str).chain(words.iter().copied());
+    format!("lifeboat {}", all.map(escape::shell).collect::<Vec<_>>().join(" "))
+}
+
+impl Report<'_> {
+    pub fn has_failures(&self) -> bool {
+        self.applied.iter().any(|done| !done.troubles.is_empty())
+            || self.copied.as_ref().is_some_and(|(copied, _)| !copied.troubles.is_empty())
+    }
+
+    pub fn failure(&self) -> Option<ErrorKind> {
+        match &self.ending {
+            Ending::Planned | Ending::Unproven { is_complete: true } => None,
+            Ending::Failed => Some(ErrorKind::Failed),
+            Ending::Stopped(failure) => Some(failure.kind()),
+            Ending::Unproven { is_complete: false } => Some(ErrorKind::Key),
+            Ending::Proven { proof, .. } if !proof.holds() || self.has_lost(proof) => {
+                Some(proof.report.failure().unwrap_or(ErrorKind::Damage))
+            }
+            Ending::Proven { is_behind, .. } => is_behind.then_some(ErrorKind::Degraded),
+        }
+    }
+
+    /// Without `--as-of`, a snapshot whose data is gone may have been pruned on purpose, but not every one.
+    fn has_lost(&self, proof: &Proof) -> bool {
+        let is_record = |stack: &Stack| stack.key().kind() == ObjectKind::Snapshot;
+        !self.plan.revival.broken.is_empty() && self.as_of.is_some()
+            || proof.snapshots == 0 && self.plan.history.stacks().any(is_record)
+    }
+
+    /// `--as-of`, or else the last second before anything happened that is undone.
+    fn time(&self) -> Timestamp {
+        let changes = self.chosen.iter().flat_map(|at| self.plan.steps(*at)).map(|(stack, _)| stack.since());
+        let first = changes.chain(self.plan.revival.revived.iter().filter_map(|one| one.since)).min();
+        self.as_of
+            .or(first.map(|time| time.minus(Duration::from_secs(1))))
+            .unwrap_or_else(|| SystemClock.now())
+    }
+
+    pub fn print(&self, context: &Context) -> CommandResult {
+        if context.output.json {
+            return context.output.document(&self.document());
+        }
+        let shown = if context.output.verbose > 0 { usize::MAX } else { SHOWN };
+        let mut text: String =
+            (0..self.chosen.len()).map(|number| self.describe_store(number, shown)).collect();
+        text.push_str(&self.describe_snapshots(shown));
+        if let Some((copied, to)) = &self.copied {
+            let objects = format::counted(copied.objects, "object", "objects");
+            let (size, present) = (format::size(copied.bytes), format::count(copied.present));
+            text.push_str(&format!(
+                "{}: {objects} copied ({size}), {present} already present\n",
+                escape::text(to)
+            ));
+            text.push_str(&list(copied.troubles.iter().map(describe_failure), shown));
+        }
+        text.push_str(&self.describe_ending(shown));
+        context.output.text(&text)
+    }
+
+    fn document(&self) -> impl Serialize {
+        let revival = &self.plan.revival;
+        let ids = |all: &[GivenUp]| all.iter().map(|one| one.snapshot.id.to_string()).collect::<Vec<_>>();
+        let proof = if let Ending::Proven { proof, .. } = &self.ending { Some(proof) } else { None };
+        object! {
+            schema: "lifeboat.recover/1",
+            as_of: format::rfc3339(self.time()),
+            stores: (0..self.chosen.len()).map(|number| self.row(number)).collect::<Vec<_>>(),
+            summary: self.describe_ending(SHOWN).lines().next().map(str::to_owned),
+            revived: ids(&revival.revived),
+            incomplete: ids(&revival.broken),
+            forgotten_earlier: revival.earlier,
+            copied: self.copied.as_ref().map(|(copied, to)| object! {
+                to: (*to).clone(),
+                objects: copied.objects,
+                bytes: copied.bytes,
+                present: copied.present,
+                failures: copied.troubles.clone(),
+            }),
+            proof: proof.map(|proof| object! {
+                holds: proof.holds() && !self.has_lost(proof),
+                snapshots: proof.snapshots,
+                missing: proof.missing.iter().map(ToString::to_string).collect::<Vec<_>>(),
+                absent: proof.absent.iter().map(ToString::to_string).collect::<Vec<_>>(),
+                findings: proof.report.findings.clone(),
+            }),
+        }
+    }
+
+    fn row(&self, number: usize) -> impl Serialize {
+        let (at, time) = (self.chosen[number], self.time());
+        let place = &self.plan.history.places[at];
+        let own = self.plan.history.stacks().filter(|stack| stack.place == at);
+        let lasting: Vec<&Stack> = own.filter(|stack| !stack.key().kind().traits().is_temporary).collect();
+        let then: Vec<_> = lasting.iter().filter_map(|stack| past::at(&stack.versions, time)).collect();
+        let is_added =
+            |stack: &&Stack| stack.change().is_none() && !stack.is_hidden() && stack.created() > time;
+        let added = lasting.iter().copied().filter(is_added).map(|stack| (stack, Change::Added));
+        let changes: Vec<(&Stack, Change)> = self.plan.steps(at).chain(added).collect();
+        let count = |wanted: Change| changes.iter().filter(|(_, change)| *change == wanted).count();
+        let times = || self.plan.steps(at).map(|(stack, _)| stack.since());
+        let of = |(stack, change): &(&Stack, Change)| {
+            object! {
+                key: stack.key().to_string(),
+                change: *change,
+                since: format::rfc3339(stack.since()),
+                version: stack.sound().filter(|_| *change != Change::Added).map(|sound| sound.id.0.clone()),
+            }
+        };
+        object! {
+            name: place.name.clone(),
+            location: place.client.location(),
+            objects_then: then.len(),
+            // Saturate, because a server may report any size.
+            bytes_then: then.iter().map(|one| one.size).fold(0, u64::saturating_add),
+            snapshots_then: then.iter().filter(|one| one.key.kind() == ObjectKind::Snapshot).count(),
+            deleted: count(Change::Deleted),
+            overwritten: count(Change::Overwritten),
+            planted: count(Change::Planted),
+            added: count(Change::Added),
+            first_change: times().min().map(format::rfc3339),
+            last_change: times().max().map(format::rfc3339),
+            changes: changes.iter().take(NAMED_MAX).map(of).collect::<Vec<_>>(),
+            applied: self.applied.get(number).map(|done| object! {
+                unhidden: done.unhidden,
+                rewritten: done.rewritten,
+                rewritten_bytes: done.rewritten_bytes,
+                hidden: done.hidden,
+                left_out: self.plan.left_out.iter().map(ToString::to_string).collect::<Vec<_>>(),
+                failures: done.troubles.clone(),
+            }),
+        }
+    }
+
+    fn describe_store(&self, number: usize, shown: usize) -> String {
+        let at = self.chosen[number];
+        let title = escape::text(&self.plan.history.places[at].title()).into_owned();
+        let mut steps: Vec<(&Stack, Change)> = self.plan.steps(at).collect();
+        steps.sort_by_key(|(stack, _)| stack.since());
+        let (Some((first, _)), Some((last, _))) = (steps.first(), steps.last()) else {
+            return format!("{title}: nothing that is needed was deleted or overwritten\n");
+        };
+        let count = |wanted: Change| {
+            format::count(steps.iter().filter(|(_, change)| *change == wanted).count() as u64)
+        };
+        let mut text = format!(
+            "{title}: {} deleted, {} overwritten, {} planted, from {} to {}\n",
+            count(Change::Deleted),
+            count(Change::Overwritten),
+            count(Change::Planted),
+            format::timestamp(first.since()),
+            format::timestamp(last.since()),
+        );
+        let line = |(stack, change): &(&Stack, Change)| {
+            let what = format!("{change:?}").to_lowercase();
+            format!("{what:11} {} {}", format::timestamp(stack.since()), escape::text(stack.key().as_str()))
+        };
+        text.push_str(&list(steps.iter().map(line), shown));
+        if let Some(done) = self.applied.get(number) {
+            text.push_str(&format!(
+                "    brought back: {} by removing markers, {} by writing them again ({}); {} hidden\n",
+                format::count(done.unhidden),
+                format::count(done.rewritten),
+                format::size(done.rewritten_bytes),
+                format::count(done.hidden),
+            ));
+            text.push_str(&list(done.troubles.iter().map(describe_failure), shown));
+        }
+        text
+    }
+
+    fn describe_snapshots(&self, shown: usize) -> String {
+        let (revival, mut text) = (&self.plan.revival, String::new());
+        let line = |GivenUp { snapshot, since }: &GivenUp| {
+            let since =
+                since.map(|time| format!(", given up at {}", format::timestamp(time))).unwrap_or_default();
+            let (id, host) = (snapshot.id.short(), escape::text(&snapshot.host));
+            format!("{id} of {host}, made at {}{since}", format::timestamp(snapshot.time))
+        };
+        for (all, what) in
+            [(&revival.revived, "to bring back"), (&revival.broken, "whose data is gone in part")]
+        {
+            if !all.is_empty() {
+                let count = format::counted(all.len() as u64, "forgotten snapshot", "forgotten snapshots");
+                text.push_str(&format!("{count} {what}:\n{}", list(all.iter().map(line), shown)));
+            }
+        }
+        if !revival.protections.is_empty() {
+            let count = format::counted(revival.protections.len() as u64, "snapshot", "snapshots");
+            text.push_str(&format!("{count} to protect again\n"));
+        }
+        if revival.earlier > 0 {
+            let count = format::counted(revival.earlier as u64, "snapshot was", "snapshots were");
+            let command = command(&["--apply"]);
+            text.push_str(&format!(
+                "{count} forgotten before that time; if a thief did that too: {command}\n"
+            ));
+        }
+        let left_out =
+            self.plan.left_out.iter().map(|key| format!("{} was removed", escape::text(key.as_str())));
+        if !self.plan.left_out.is_empty() {
+            text.push_str(&format!("key slots that only --keys brings back:\n{}", list(left_out, shown)));
+        }
+        text
+    }
+
+    fn describe_ending(&self, shown: usize) -> String {
+        let as_of = self.as_of.map(format::rfc3339);
+        let mut again: Vec<&str> = as_of.iter().flat_map(|time| ["--as-of", time]).collect();
+        again.extend(std::env::args_os().any(|word| word == "--keys").then_some("--keys"));
+        again.extend(self.copied.as_ref().map_or(vec!["--apply"], |(_, to)| vec!["--to", to]));
+        let again = command(&again);
+        match &self.ending {
+            Ending::Planned if self.plan.is_empty() => String::new(),
+            Ending::Planned => format!(
+                "nothing was changed; to bring it back: {again}\nto read it as it was, give other commands --as-of {}\n",
+                format::rfc3339(self.time())
+            ),
+            Ending::Failed | Ending::Stopped(_) => {
+                format!("the recovery is not complete; to go on: {again}\n")
+            }
+            Ending::Unproven { is_complete: true } => {
+                "the objects are back; `lifeboat check` opens the result\n".into()
+            }
+            Ending::Unproven { is_complete: false } => {
+                format!("the recovery is not complete; with a maintainer's or restorer's key: {again}\n")
+            }
+            Ending::Proven { proof, is_behind } => self.describe_proof(proof, *is_behind, shown),
+        }
+    }
+
+    fn describe_proof(&self, proof: &Proof, is_behind: bool, shown: usize) -> String {
+        let snapshots = format::counted(proof.snapshots, "snapshot", "snapshots");
+        let with =
+            |severity: Severity| proof.report.findings.iter().filter(move |one| one.severity == severity);
+        if proof.holds() && !self.has_lost(proof) {
+            let accepted = match with(Severity::Accepted).count() {
+                0 => "",
+                _ => " but that which somebody has accepted, see `lifeboat check`",
+            };
+            let behind = if is_behind { "a replica is still behind: lifeboat replica sync\n" } else { "" };
+            return format!("opened as on a new machine: {snapshots}, no damage{accepted}\n{behind}");
+        }
+        let damage = with(Severity::Damage).map(|one| format!("{}: {}", one.object, one.what));
+        let missing = proof.missing.iter().map(|id| format!("snapshot {} is not listed", id.short()));
+        let absent = proof.absent.iter().map(|key| format!("{key} is not there"));
+        let lines = damage.chain(missing).chain(absent).map(|line| escape::text(&line).into_owned());
+        format!(
+            "opened as on a new machine: {snapshots}, and NOT EVERYTHING IS BACK\n{}`lifeboat check` says what that \
+             costs, and what to type next\n",
+            list(lines, shown)
+        )
+    }
+}
+
+fn describe_failure(failure: &ObjectFailure) -> String {
+    format!("FAILED {}: {}", escape::text(&failure.key), escape::text(&failure.why))
+}
+
+/// The first `shown` of `lines`, indented.
+fn list(mut lines: impl Iterator<Item = String>, shown: usize) -> String {
+    let mut text: String = lines.by_ref().take(shown).map(|line| format!("    {line}\n")).collect();
+    match lines.count() {
+        0 => {}
+        more => {
+            text.push_str(&format!("    and {} more; --verbose names them\n", format::count(more as u64)))
+        }
+    }
+    text
+}

@@ -1,0 +1,121 @@
+//! The part of a recovery that comes before any key: which config is the repository's, and which slots stand.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+
+use crate::base::time::Timestamp;
+use crate::maintain::lock::Context;
+use crate::maintain::recover::history::{History, Stack};
+use crate::maintain::recover::{RecoverError, Request, sound};
+use crate::repo::config::Config;
+use crate::repo::keys::slots::{self, certificates, companions, removal};
+use crate::repo::objects::spare;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
+
+/// Chooses the sound versions of the config and of all below `keys/`. Returns the slots whose removal is
+/// undone, by this recovery or an earlier one.
+pub(super) fn choose(
+    history: &mut History,
+    request: &Request,
+    context: &Context<'_>,
+) -> Result<BTreeSet<String>, RecoverError> {
+    let Some(config) = config_of(history, request)? else { return Ok(BTreeSet::new()) };
+    let kinds = [ObjectKind::Config, ObjectKind::Generation, ObjectKind::Slot];
+    let is_good = |key: &Key, body: &Bytes| {
+        if key.kind() == ObjectKind::Config {
+            return Config::decode(body, "").is_ok_and(|one| one.fingerprint() == config.fingerprint());
+        }
+        let public = &config.public;
+        companions::is_sound_for(&public.signer, public.id, key.as_str(), body) != Some(false)
+    };
+    sound::choose(history, |stack| kinds.contains(&stack.key().kind()), is_good, context)?;
+
+    // Only its holder can verify a slot, but one with another repository's certificate is not ours.
+    let is_foreign = |slot: &&str| {
+        let certificate = certificates::name_of(slot);
+        history.sound_of(&certificate).next().is_none()
+            && history.objects.keys().any(|key| key.as_str() == certificate)
+            && history.sound_of(&format!("{certificate}.spare")).next().is_none()
+    };
+    let all = || history.objects.keys().filter_map(|key| slots::slot_name(key.as_str()));
+    let foreign: BTreeSet<String> = all().filter(is_foreign).map(str::to_owned).collect();
+    let undone: BTreeSet<String> =
+        all().filter(|slot| is_removal_undone(history, slot, request)).map(str::to_owned).collect();
+    history.reject(|key| {
+        let name = spare::original_of(key.as_str()).unwrap_or(key.as_str());
+        let is_of = |slots: &BTreeSet<String>| slots::owner_of(name).is_some_and(|slot| slots.contains(slot));
+        is_of(&foreign) || name.ends_with(removal::SUFFIX) && is_of(&undone)
+    });
+    Ok(undone)
+}
+
+/// When `slot` was removed, if a signed record says so.
+pub(super) fn removed_at(history: &History, slot: &str) -> Option<Timestamp> {
+    history.created(&removal::name_of(slot))
+}
+
+/// A recovery that undoes a removal writes the slot anew, so that the next one can tell.
+fn is_removal_undone(history: &History, slot: &str, request: &Request) -> bool {
+    let Some(removed) = removed_at(history, slot) else { return false };
+    let is_rewritten = |stack: &Stack| {
+        let mut later = (0..stack.sound.unwrap_or(0)).filter(|at| stack.is_sound(*at));
+        later.any(|at| stack.versions[at].modified >= removed)
+    };
+    let key = slots::name_of(slot);
+    request.restores_keys && request.as_of.is_some_and(|time| time < removed)
+        || !history.is_in_sight(&removal::name_of(slot)) && history.sound_of(&key).any(is_rewritten)
+}
+
+/// A repository that has been in the store.
+struct Tenant {
+    config: Config,
+    first: Timestamp,
+    /// The last time at which it is known to have been there.
+    last: Timestamp,
+}
+
+/// The config of the repository that is meant; `None` if no version of any is left.
+fn config_of(history: &History, request: &Request) -> Result<Option<Config>, RecoverError> {
+    let mut tenants: Vec<Tenant> = Vec::new();
+    for stack in history.stacks().filter(|stack| stack.key().kind() == ObjectKind::Config) {
+        for at in stack.distinct() {
+            let Some(config) = decode(history, stack, at)? else { continue };
+            let first = stack.versions[at].modified;
+            let replaced = at.checked_sub(1).map(|newer| stack.versions[newer].modified);
+            let last = replaced.map_or(first, |time| time.minus(Duration::from_secs(1)).max(first));
+            match tenants.iter_mut().find(|one| one.config.fingerprint() == config.fingerprint()) {
+                Some(known) => (known.first, known.last) = (known.first.min(first), known.last.max(last)),
+                None => tenants.push(Tenant { config, first, last }),
+            }
+        }
+    }
+    tenants.sort_by_key(|one| one.first);
+    let is_pinned = |one: &&Tenant| {
+        request.pinned.as_ref().is_some_and(|pin| one.config.fingerprint().check_pinned(pin, "").is_ok())
+    };
+    let then = request.as_of.and_then(|time| tenants.iter().rfind(|one| one.first <= time));
+    match (tenants.iter().find(is_pinned).or(then), &tenants[..]) {
+        (Some(one), _) | (None, [one]) => Ok(Some(one.config.clone())),
+        (None, []) => Ok(None),
+        (None, several) => Err(RecoverError::Several {
+            location: history.places[0].client.location(),
+            found: several.iter().map(|one| (one.config.fingerprint().to_string(), one.last)).collect(),
+        }),
+    }
+}
+
+fn decode(history: &History, stack: &Stack, at: usize) -> Result<Option<Config>, StoreError> {
+    let body = match history.read_version(stack, at) {
+        Err(StoreError::TooLarge { .. } | StoreError::NotFound { .. }) => return Ok(None),
+        body => body?,
+    };
+    let body = match spare::original_of(stack.key().as_str()) {
+        Some(original) => spare::decode(&Key::new(original)?, &body),
+        None => Some(body),
+    };
+    Ok(body.and_then(|body| Config::decode(&body, "").ok()))
+}

@@ -1,0 +1,228 @@
+//! Decides what the recovered repository consists of, and what that takes in each store. Changes nothing.
+
+use std::collections::{BTreeSet, HashSet};
+
+use crate::base::ids::SegmentName;
+use crate::base::role::Role;
+use crate::base::time::Timestamp;
+use crate::index::segment::segment_name;
+use crate::maintain::lock::Context;
+use crate::maintain::needs::{self, Needs};
+use crate::maintain::recover::history::{Change, History, Stack};
+use crate::maintain::recover::revive::Revival;
+use crate::maintain::recover::survey::Survey;
+use crate::maintain::recover::{RecoverError, Request};
+use crate::pack::reader::pack_key;
+use crate::repo::census::kept::Need;
+use crate::repo::census::take;
+use crate::repo::config::Config;
+use crate::repo::config::generations;
+use crate::repo::keys::rotate;
+use crate::repo::keys::slots::SlotError;
+use crate::repo::keys::slots::{self, certificates};
+use crate::repo::objects::spare;
+use crate::repo::open::Repository;
+use crate::repo::read::IndexedRepository;
+use crate::repo::snapshot::Snapshot;
+use crate::repo::validity::epoch_store;
+use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
+
+#[derive(Debug)]
+pub struct Plan {
+    pub history: History,
+    /// The view with its index; `None` without a key.
+    pub(super) indexed: Option<IndexedRepository>,
+    /// The objects that are hidden and come back.
+    returning: BTreeSet<String>,
+    /// The slots whose removal is undone.
+    pub(super) unremoved: BTreeSet<String>,
+    /// Hidden key slots that stay so.
+    pub left_out: Vec<Key>,
+    pub revival: Revival,
+}
+
+impl Plan {
+    pub fn make(
+        survey: Survey,
+        request: &Request,
+        now: Timestamp,
+        context: &Context<'_>,
+    ) -> Result<Self, RecoverError> {
+        let hidden = survey.hidden();
+        let view = survey.history.view(|_| true)?;
+        let config = Config::load(&view).ok();
+        let (mut indexed, mut revival, mut void) = (None, Revival::default(), BTreeSet::new());
+        let needs = match &survey.opened {
+            Some(repository) => {
+                let census = take::of_view(repository, Vec::new())?;
+                let loaded = indexed.insert(repository.clone().load_index()?);
+                revival = Revival::choose(&survey.history, (loaded, &census), request, now, context)?;
+                let revived: Vec<Snapshot> = revival.revived.iter().map(|one| one.snapshot.clone()).collect();
+                let verdicts = survey.judge((repository, census), &revived, now, context)?;
+                void = verdicts.void;
+                verdicts.needs
+            }
+            None => match &config {
+                Some(config) => needs::judge_slots(&view, config, &hidden)?,
+                None => Needs::without_key(&hidden),
+            },
+        };
+        let Survey { history, unremoved, .. } = survey;
+        let own_slot = indexed.as_ref().map(|indexed| indexed.repository().keyring().origin());
+        let is_early = config.is_some_and(|one| one.is_early());
+        let judge = Judge { history: &history, needs: &needs, request, own_slot, is_early };
+        let returning = hidden.iter().filter(|key| !void.contains(*key) && judge.returns(key));
+        let returning: BTreeSet<String> = returning.cloned().collect();
+        let left_out =
+            hidden.iter().filter(|key| slots::slot_name(key).is_some() && !returning.contains(*key));
+        let left_out = left_out.filter(|key| history.hidden_since(key) > request.as_of);
+        let left_out = left_out.map(Key::new).collect::<Result<_, _>>()?;
+        let mut plan = Self { history, indexed, returning, unremoved, left_out, revival };
+        plan.complete_index()?;
+        plan.admit_keys()?;
+        Ok(plan)
+    }
+
+    /// A segment may describe packs that nothing needs. They come back too, or are condemned if they are gone:
+    /// otherwise they would count as lost.
+    fn complete_index(&mut self) -> Result<(), RecoverError> {
+        let Some(indexed) = &self.indexed else { return Ok(()) };
+        let (repository, index) = (indexed.repository(), indexed.index());
+        let excluded = epoch_store::standing(repository.client(), repository.keyring())?.excluded;
+        let (back, in_sight): (HashSet<SegmentName>, HashSet<SegmentName>) = {
+            let all = || self.history.objects.keys().map(Key::as_str);
+            let back = all().filter(|key| self.returning.contains(*key)).filter_map(segment_name);
+            (
+                back.collect(),
+                all().filter(|key| self.history.is_in_sight(key)).filter_map(segment_name).collect(),
+            )
+        };
+        let described = index.described_in(&in_sight);
+        for pack in &(&described | &index.described_in(&back)) - &excluded {
+            let key = pack_key(&pack);
+            if self.history.hidden_since(&key).is_some() {
+                self.returning.insert(key);
+            } else if !self.history.is_in_sight(&key) && !described.contains(&pack) {
+                self.revival.amendment.gone.push(pack);
+            }
+        }
+        Ok(())
+    }
+
+    /// The keys of the slots whose removal is undone sign again.
+    fn admit_keys(&mut self) -> Result<(), RecoverError> {
+        let Some(repository) = self.indexed.as_ref().map(IndexedRepository::repository) else {
+            return Ok(());
+        };
+        let (client, public) = (repository.client(), &repository.config().public);
+        let epoch = epoch_store::newest(client, repository.keyring())?.epoch;
+        let certificates =
+            self.unremoved.iter().filter_map(|slot| certificates::certificate_of(client, public, slot).ok());
+        let keys = certificates.map(|one| one.public_key).filter(|key| epoch.removed().any(|one| one == key));
+        self.revival.amendment.keys = keys.collect();
+        Ok(())
+    }
+
+    /// Gives the newest keys to the writers' slots that were out of sight during a rotation. Returns the slots
+    /// that still lack them: one that reads may have been deleted to shut its holder out.
+    pub fn renew_slots(&self, repository: &Repository) -> Result<Vec<String>, SlotError> {
+        let (client, public) = (repository.client(), &repository.config().public);
+        let newest = generations::key_of(public.generations.len() as u32).ok();
+        let Some(rotated) = newest.and_then(|key| self.history.created(key.as_str())) else {
+            return Ok(Vec::new());
+        };
+        let mut left = Vec::new();
+        for slot in slots::list_slots(client)? {
+            let stored = self.history.created(&slots::name_of(&slot.name)).unwrap_or(rotated);
+            let Ok(certificate) = certificates::certificate_of(client, public, &slot.name) else { continue };
+            if !rotate::has_missed(client, public, &slot.name, (stored, rotated)) {
+                continue;
+            }
+            if certificate.role == Role::Writer && repository.keyring().role() == Role::Restorer {
+                rotate::catch_up(client, public, repository.keyring(), &slot.name)?;
+            } else {
+                left.push(slot.name);
+            }
+        }
+        Ok(left)
+    }
+
+    /// Whether the recovered repository has the object `key`.
+    pub fn has(&self, key: &Key) -> bool {
+        !key.kind().traits().is_temporary
+            && (self.history.is_in_sight(key.as_str()) && !self.is_hidden_anywhere(key)
+                || self.returning.contains(key.as_str()))
+    }
+
+    fn is_hidden_anywhere(&self, key: &Key) -> bool {
+        self.history.sound_of(key.as_str()).any(Stack::is_hidden)
+    }
+
+    /// What has to be undone in the store `place`.
+    pub fn steps(&self, place: usize) -> impl Iterator<Item = (&Stack, Change)> {
+        let own = self.history.stacks().filter(move |stack| stack.place == place);
+        own.filter_map(|stack| Some((stack, stack.change()?))).filter(|(stack, change)| match change {
+            Change::Deleted => self.returning.contains(stack.key().as_str()),
+            Change::Overwritten => !stack.key().kind().traits().is_temporary,
+            // If only the other of a pair is sound, `repair` mends the object from that.
+            Change::Planted => !self.has_sound_twin(stack.key()),
+            Change::Added => false,
+        })
+    }
+
+    fn has_sound_twin(&self, key: &Key) -> bool {
+        let spare = spare::spare_key(key).ok().filter(|_| spare::has_spare(key.as_str()));
+        spare.is_some_and(|spare| self.has(&spare))
+    }
+
+    /// True if the repository is as it should be.
+    pub fn is_empty(&self) -> bool {
+        self.revival.is_empty() && (0..self.history.places.len()).all(|at| self.steps(at).next().is_none())
+    }
+
+    /// Whether bringing objects back is all that it takes, so far as one can tell without a key: no record of a
+    /// `forget` or `prune` is newer than `as_of`.
+    pub fn needs_no_key(&self, as_of: Option<Timestamp>) -> bool {
+        let is_record =
+            |stack: &&Stack| [ObjectKind::Epoch, ObjectKind::Decision].contains(&stack.key().kind());
+        let mut records = self.history.stacks().filter(is_record).filter(|stack| stack.sound.is_some());
+        records.all(|stack| as_of.is_some_and(|time| stack.created() <= time))
+    }
+}
+
+/// Decides which hidden objects come back.
+struct Judge<'a> {
+    history: &'a History,
+    needs: &'a Needs,
+    request: &'a Request,
+    /// The slot that has opened the view, if one has.
+    own_slot: Option<&'a str>,
+    /// The first release removed a slot by deleting it, and left no record.
+    is_early: bool,
+}
+
+impl Judge<'_> {
+    fn returns(&self, key: &str) -> bool {
+        let since = self.history.hidden_since(key);
+        let is_since_then = self.request.as_of.is_none_or(|time| since.is_none_or(|since| since > time));
+        match (ObjectKind::of(key), self.needs.of(key)) {
+            (_, Need::Needed) => true,
+            (ObjectKind::Slot, Need::Unknown) => {
+                let is_own = slots::owner_of(spare::original_of(key).unwrap_or(key)) == self.own_slot;
+                is_own || is_since_then && (!self.is_early || self.request.restores_keys)
+            }
+            // With nothing ever collected, nobody had a reason to hide it.
+            (_, Need::Unknown) => self.own_slot.is_some() || is_since_then || !self.was_pruned(),
+            // A thief's base backup may have shortened the window, so that the log only seems to have expired.
+            (ObjectKind::Log, Need::Garbage) => is_since_then,
+            (_, Need::Garbage | Need::Optional) => false,
+        }
+    }
+
+    fn was_pruned(&self) -> bool {
+        let first = Key::new(ObjectKind::Epoch.top()).ok();
+        let next = first.and_then(|first| self.history.objects.range(first..).next());
+        next.is_some_and(|(key, _)| key.kind() == ObjectKind::Epoch)
+    }
+}

@@ -1,0 +1,182 @@
+//! Chooses the snapshots that count again, and writes the records that say so.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+
+use crate::base::ids::{ObjectHash, SnapshotId};
+use crate::base::time::Timestamp;
+use crate::maintain::lock::chosen::ChosenSnapshots;
+use crate::maintain::lock::references::References;
+use crate::maintain::lock::{Context, for_all};
+use crate::maintain::recover::history::{History, Stack};
+use crate::maintain::recover::{RecoverError, Request};
+use crate::repo::census::{Census, Standing};
+use crate::repo::open::Repository;
+use crate::repo::read::IndexedRepository;
+use crate::repo::snapshot::{Listed, Snapshot, snapshot_key};
+use crate::repo::validity::amend::{self, Amendment};
+use crate::repo::validity::epoch_store;
+use crate::repo::validity::forget::{self, Decision, DecisionKind, Decisions, New};
+use crate::store::kind::ObjectKind;
+
+/// A snapshot that was given up.
+#[derive(Clone, Debug)]
+pub struct GivenUp {
+    pub snapshot: Snapshot,
+    /// When it was forgotten or deleted, by the store's clock.
+    pub since: Option<Timestamp>,
+}
+
+/// What a recovery does about snapshots.
+#[derive(Clone, Debug, Default)]
+pub struct Revival {
+    /// All that the result has to list, oldest first.
+    pub wanted: Vec<SnapshotId>,
+    pub revived: Vec<GivenUp>,
+    /// Those that would come back, but some of their data is gone.
+    pub broken: Vec<GivenUp>,
+    /// How many whole ones stay forgotten because of `as_of`.
+    pub earlier: usize,
+    /// The protections to be in force again, with their ends.
+    pub protections: BTreeMap<SnapshotId, Option<Timestamp>>,
+    pub amendment: Amendment,
+}
+
+impl Revival {
+    /// `census` and `indexed` are those of the view of `history`.
+    pub(super) fn choose(
+        history: &History,
+        (indexed, census): (&IndexedRepository, &Census),
+        request: &Request,
+        now: Timestamp,
+        context: &Context<'_>,
+    ) -> Result<Self, RecoverError> {
+        let (repository, visibility) = (indexed.repository(), census.visibility());
+        let mut candidates: Vec<GivenUp> = Vec::new();
+        let mut ledgers = None;
+        for (entry, standing) in census.stored() {
+            let Ok(snapshot) = &entry.snapshot else { continue };
+            // What a removed key has signed comes back only if it has counted after the removal.
+            if visibility.is_revoked(snapshot) {
+                let ledgers = match &ledgers {
+                    Some(ledgers) => ledgers,
+                    None => {
+                        ledgers.insert(epoch_store::all_ledgers(repository.client(), repository.keyring())?)
+                    }
+                };
+                if !ledgers.contains(&snapshot.id) {
+                    continue;
+                }
+            }
+            if standing != Standing::There {
+                let since = given_up_at(history, entry, &visibility.decisions, request.as_of);
+                candidates.push(GivenUp { snapshot: snapshot.clone(), since });
+            }
+        }
+        let snapshots = candidates.iter().map(|one| one.snapshot.clone()).collect();
+        let references =
+            References::of(indexed, ChosenSnapshots { snapshots, damaged: Vec::new() }, context)?;
+        let faulty = references.least(|_| ()).into_iter().filter(|(.., fault)| fault.is_some());
+        let faulty: HashSet<SnapshotId> = faulty.map(|(root, ..)| root.id).collect();
+
+        let mut revival =
+            Self { wanted: census.snapshots(Standing::There).map(|one| one.id).collect(), ..Self::default() };
+        for one in candidates {
+            let is_earlier = one.since.zip(request.as_of).is_some_and(|(since, time)| since <= time);
+            match (is_earlier, faulty.contains(&one.snapshot.id)) {
+                (false, false) => revival.revived.push(one),
+                // A backup that a collection has overtaken was never acknowledged.
+                (false, true) if one.since.is_some() => revival.broken.push(one),
+                (true, false) => revival.earlier += 1,
+                _ => {}
+            }
+        }
+        revival.wanted.extend(revival.revived.iter().map(|one| one.snapshot.id));
+        revival.protections = revival.protections(history, &visibility.decisions, request, now);
+        let void = revival.revived.iter().map(|one| &one.snapshot).filter(|one| !visibility.counts(one));
+        revival.amendment.snapshots = void.cloned().collect();
+        revival.amendment.junk = followed_junk(history, census, context)?;
+        Ok(revival)
+    }
+
+    /// The protections that were in force at `as_of`, or without it, any that a revived snapshot has had.
+    fn protections(
+        &self,
+        history: &History,
+        decisions: &Decisions,
+        request: &Request,
+        now: Timestamp,
+    ) -> BTreeMap<SnapshotId, Option<Timestamp>> {
+        let counts = |one: &&Decision| {
+            let is_in_time = |time| history.created(&forget::name_of(&one.name)) <= Some(time);
+            one.kind == DecisionKind::Protect || request.as_of.is_some_and(is_in_time)
+        };
+        let then = Decisions::of(decisions.all.iter().filter(counts).cloned().collect()).protected(now);
+        let meant: HashSet<SnapshotId> = match request.as_of {
+            Some(_) => self.wanted.iter().copied().collect(),
+            None => self.revived.iter().map(|one| one.snapshot.id).collect(),
+        };
+        let standing = decisions.protected(now);
+        then.into_iter().filter(|(id, _)| meant.contains(id) && !standing.contains_key(id)).collect()
+    }
+
+    /// True if nothing has to be signed.
+    pub fn is_empty(&self) -> bool {
+        self.revived.is_empty() && self.protections.is_empty() && self.amendment.is_empty()
+    }
+
+    /// Writes the records into `repository`, which has all its objects again. Can be repeated.
+    pub fn sign(&self, repository: &Repository, now: Timestamp) -> Result<(), RecoverError> {
+        let (client, keyring) = (repository.client(), repository.keyring());
+        let decisions = Decisions::read(client, keyring)?;
+        let revived = self.revived.iter().map(|one| one.snapshot.id);
+        let forgotten: Vec<SnapshotId> = revived.filter(|id| decisions.is_forgotten(id)).collect();
+        // Decisions come first: a collection would drop a forgotten snapshot from the ledger again.
+        if !forgotten.is_empty() {
+            forget::decide(client, keyring, decisions.undo(DecisionKind::Forget, &forgotten), now)?;
+        }
+        for until in self.protections.values().collect::<BTreeSet<_>>() {
+            let ids = self.protections.iter().filter(|(_, end)| *end == until).map(|(id, _)| *id);
+            forget::decide(client, keyring, New::protect(&ids.collect::<Vec<_>>(), *until), now)?;
+        }
+        Ok(amend::write(client, keyring, &self.amendment, now)?)
+    }
+}
+
+/// When the snapshot of `entry` was last forgotten, or else when its record was hidden.
+fn given_up_at(
+    history: &History,
+    entry: &Listed,
+    decisions: &Decisions,
+    as_of: Option<Timestamp>,
+) -> Option<Timestamp> {
+    let is_about = |one: &&Decision| one.kind == DecisionKind::Forget && one.snapshots.contains(&entry.id);
+    let forgets = decisions.all.iter().filter(is_about).filter(|_| decisions.is_forgotten(&entry.id));
+    let was_hidden = |key: &str| history.hidden_since(key).is_some_and(|since| Some(since) <= as_of);
+    let record = snapshot_key(&entry.host, &entry.id);
+    // A decision that went before its snapshot had been undone, although that record may be gone.
+    let names =
+        forgets.map(|one| forget::name_of(&one.name)).filter(|key| !was_hidden(key) || was_hidden(&record));
+    names.filter_map(|key| history.created(&key)).max().or_else(|| history.hidden_since(&record))
+}
+
+/// The hashes of planted or overwritten records that a backup has followed: a writer cannot read them.
+fn followed_junk(
+    history: &History,
+    census: &Census,
+    context: &Context<'_>,
+) -> Result<Vec<ObjectHash>, RecoverError> {
+    let stored: HashSet<ObjectHash> = census.stored().map(|(entry, _)| entry.hash).collect();
+    let links = census.stored().filter_map(|(entry, _)| entry.snapshot.as_ref().ok()?.previous);
+    let open: HashSet<ObjectHash> =
+        links.filter(|hash| !stored.contains(hash) && !census.has_deleted(hash)).collect();
+    let records =
+        history.stacks().filter(|stack| stack.key().kind() == ObjectKind::Snapshot && !open.is_empty());
+    let junk_of =
+        |stack: &'_ Stack| stack.distinct().into_iter().filter(|at| !stack.is_sound(*at)).collect::<Vec<_>>();
+    let junk: Vec<(&Stack, usize)> =
+        records.flat_map(|stack| junk_of(stack).into_iter().map(move |at| (stack, at))).collect();
+    let hash = |(stack, at): &(&Stack, usize)| {
+        history.read_version(stack, *at).ok().map(|body| ObjectHash(*blake3::hash(&body).as_bytes()))
+    };
+    Ok(for_all(&junk, context, hash)?.into_iter().flatten().filter(|hash| open.contains(hash)).collect())
+}

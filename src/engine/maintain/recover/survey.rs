@@ -1,0 +1,149 @@
+//! Opens the sound versions of a repository as a view, and judges the objects that are hidden.
+
+use std::collections::{BTreeSet, HashSet};
+use std::time::Duration;
+
+use crate::base::error_kind::ErrorKind;
+use crate::base::ids::SegmentName;
+use crate::base::monitor::Event;
+use crate::base::role::Role;
+use crate::base::time::Timestamp;
+use crate::maintain::lock::Context;
+use crate::maintain::needs::{self, Needs};
+use crate::maintain::recover::history::History;
+use crate::maintain::recover::{RecoverError, Request, keys, sound};
+use crate::repo::census::kept::Kept;
+use crate::repo::census::{Census, Standing, take};
+use crate::repo::config::generations;
+use crate::repo::keys::slots::removal;
+use crate::repo::objects::spare;
+use crate::repo::open::Repository;
+use crate::repo::snapshot::{Snapshot, snapshot_key};
+use crate::store::client::Client;
+use crate::store::key::Key;
+
+/// Why the view cannot be judged.
+#[derive(Debug)]
+pub enum Unopened<E> {
+    /// No key was given, or none opens it.
+    NoKey(E),
+    /// The key cannot read snapshots, or lacks those of the last rotation.
+    TooWeak,
+    /// The key's slot was removed, and was still there at this time.
+    Removed { slot: String, before: Timestamp },
+}
+
+/// Opens the repository in a view with a person's key, and with local files that are thrown away.
+pub trait Opener {
+    type Error: From<RecoverError>;
+
+    fn open(&self, client: Client) -> Result<Repository, Self::Error>;
+
+    fn kind_of(error: &Self::Error) -> ErrorKind;
+}
+
+#[derive(Debug)]
+pub struct Survey {
+    pub history: History,
+    /// The slots whose removal is undone.
+    pub(super) unremoved: BTreeSet<String>,
+    /// The view of all sound versions; `None` without a key that can judge them.
+    pub opened: Option<Repository>,
+    merged: HashSet<SegmentName>,
+}
+
+/// The verdicts on the objects that any store hides.
+#[derive(Debug)]
+pub(super) struct Verdicts {
+    pub needs: Needs,
+    pub kept: Kept,
+    /// The hidden records of void snapshots that stay so.
+    pub void: BTreeSet<String>,
+}
+
+impl Survey {
+    /// Finds the sound versions in `history`. Without a key, only the config and the slots are verified.
+    pub fn take<O: Opener>(
+        mut history: History,
+        request: &Request,
+        opener: &O,
+        context: &Context<'_>,
+    ) -> Result<(Self, Option<Unopened<O::Error>>), O::Error> {
+        context.monitor.event(Event::Stage("verifying versions"));
+        let unremoved = keys::choose(&mut history, request, context)?;
+        let mut survey = Self { history, unremoved, opened: None, merged: HashSet::new() };
+        let repository = match survey.open(opener)? {
+            Ok(repository) => repository,
+            Err(why) => return Ok((survey, Some(why))),
+        };
+        survey.merged = sound::verify(&mut survey.history, repository.keyring(), context)?;
+        let view = survey.history.view(|_| true).map_err(RecoverError::from)?;
+        survey.opened = Some(repository.over(view));
+        Ok((survey, None))
+    }
+
+    fn open<O: Opener>(&mut self, opener: &O) -> Result<Result<Repository, Unopened<O::Error>>, O::Error> {
+        let open = |history: &History, is_shown: &dyn Fn(&Key) -> bool| {
+            opener.open(history.view(is_shown).map_err(RecoverError::from)?)
+        };
+        let mut repository = match open(&self.history, &|_| true) {
+            Ok(repository) => repository,
+            Err(error) if O::kind_of(&error) == ErrorKind::Key => {
+                let is_removal = |key: &Key| key.as_str().contains(removal::SUFFIX);
+                let has_removals = self.history.objects.keys().any(is_removal);
+                let opened =
+                    has_removals.then(|| open(&self.history, &|key| !is_removal(key)).ok()).flatten();
+                let slot = opened.map(|repository| repository.keyring().origin().to_owned());
+                let removed = slot.and_then(|slot| Some((keys::removed_at(&self.history, &slot)?, slot)));
+                return Ok(Err(removed.map_or(Unopened::NoKey(error), |(time, slot)| Unopened::Removed {
+                    slot,
+                    before: time.minus(Duration::from_secs(1)),
+                })));
+            }
+            Err(error) => return Err(error),
+        };
+        if repository.keyring().need_newest().is_err()
+            && self.unremoved.contains(repository.keyring().origin())
+        {
+            // Whoever removed the slot has rotated the keys too, and nobody else can read what they seal.
+            let known = repository.keyring().contents().keys.len();
+            self.history.reject(|key| {
+                let name = spare::original_of(key.as_str()).unwrap_or(key.as_str());
+                generations::number_of(name).is_some_and(|number| number as usize > known)
+            });
+            repository = open(&self.history, &|_| true)?;
+        }
+        let can_judge =
+            repository.keyring().role() >= Role::Maintainer && repository.keyring().need_newest().is_ok();
+        Ok(if can_judge { Ok(repository) } else { Err(Unopened::TooWeak) })
+    }
+
+    /// The objects with a sound version that some store hides.
+    pub(super) fn hidden(&self) -> BTreeSet<String> {
+        let hidden = self.history.stacks().filter(|stack| stack.sound.is_some() && stack.is_hidden());
+        hidden.map(|stack| stack.key().to_string()).collect()
+    }
+
+    /// Judges the hidden objects as if the snapshots `revived` counted again. `census` is that of `repository`.
+    pub(super) fn judge(
+        &self,
+        (repository, census): (&Repository, Census),
+        revived: &[Snapshot],
+        now: Timestamp,
+        context: &Context<'_>,
+    ) -> Result<Verdicts, RecoverError> {
+        let ids: HashSet<_> = revived.iter().map(|one| one.id).collect();
+        let void = census
+            .stored()
+            .filter(|(entry, standing)| *standing == Standing::Void && !ids.contains(&entry.id));
+        let void = void.map(|(entry, _)| snapshot_key(&entry.host, &entry.id));
+        let void: BTreeSet<String> = void.filter(|key| !self.history.is_in_sight(key)).collect();
+        // Their collection may be too long ago to be on record, and then they would look like losses.
+        let repository = repository.over(self.history.view(|key| !void.contains(key.as_str()))?);
+        let mut kept = Kept::of(&take::of_view(&repository, census.into_listed())?, now);
+        kept.after_reviving(revived);
+        let hidden = &self.hidden() - &void;
+        let needs = needs::judge(&repository, &kept, &hidden, Some(&self.merged), context.interrupt)?;
+        Ok(Verdicts { needs, kept, void })
+    }
+}

@@ -1,0 +1,186 @@
+//! Destroys versions that were hidden long ago, are no longer locked, and that nothing needs.
+//!
+//! A hidden version may be all that is left of a backup, so this takes a clearance like `prune`, and destroys
+//! nothing while any data that is needed lies hidden. A marker goes last, when nothing below it can reappear.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use crate::base::monitor::Event;
+use crate::base::time::Timestamp;
+use crate::maintain::lock::extend::{ObjectFailure, failure};
+use crate::maintain::lock::{Context, Place, for_all};
+use crate::maintain::recover::RecoverError;
+use crate::maintain::recover::history::{Change, Stack};
+use crate::maintain::recover::survey::Survey;
+use crate::repo::census::clearance::Clearance;
+use crate::repo::census::kept::Need;
+use crate::repo::census::take;
+use crate::repo::open::Repository;
+use crate::store::error::StoreError;
+use crate::store::key::Key;
+use crate::store::kind::{ObjectKind, Rank};
+use crate::store::vault::VersionId;
+
+/// Versions of one object that can be destroyed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Hidden {
+    key: Key,
+    /// The newest version or marker at the time of the plan.
+    top: VersionId,
+    /// Oldest first, with their sizes.
+    versions: Vec<(VersionId, u64)>,
+    /// Markers to remove afterwards, oldest first; empty if an older version would reappear.
+    markers: Vec<VersionId>,
+}
+
+/// What can be destroyed in one store.
+#[derive(Debug, Default)]
+pub struct SweepPlan {
+    hidden: Vec<Hidden>,
+    /// Number of versions, without markers.
+    pub versions: u64,
+    pub bytes: u64,
+    /// Versions that are kept: hidden too recently, or needed.
+    pub kept: u64,
+    /// Objects whose sound version lies below another: all their versions are kept.
+    pub overwritten: Vec<Key>,
+    /// Hidden objects that may be needed: all their versions are kept too.
+    pub deleted: Vec<Key>,
+}
+
+#[derive(Debug, Default)]
+pub struct Swept {
+    pub versions: u64,
+    pub bytes: u64,
+    pub markers: u64,
+    pub locked: u64,
+    pub troubles: Vec<ObjectFailure>,
+}
+
+/// How long versions are kept.
+#[derive(Clone, Copy, Debug)]
+pub struct Ages {
+    /// Since they were hidden.
+    pub hidden: Duration,
+    /// Since evidence was written.
+    pub evidence: Duration,
+}
+
+/// One plan for each store of `survey`, whose view is `opened`.
+pub fn plan(
+    (survey, opened): (&Survey, &Repository),
+    ages: Ages,
+    now: Timestamp,
+    context: &Context<'_>,
+) -> Result<Vec<SweepPlan>, RecoverError> {
+    let verdicts = survey.judge((opened, take::of_view(opened, Vec::new())?), &[], now, context)?;
+    let is_needed = |stack: &Stack| {
+        let key = stack.key();
+        let has_expired = key.kind() == ObjectKind::Evidence && stack.created() < now.minus(ages.evidence);
+        let is_void = verdicts.void.contains(key.as_str()) && verdicts.kept.clearance.is_some();
+        matches!(verdicts.needs.of(key.as_str()), Need::Needed | Need::Unknown) && !has_expired && !is_void
+    };
+    let mut plans: Vec<SweepPlan> = survey.history.places.iter().map(|_| SweepPlan::default()).collect();
+    for stack in survey.history.stacks() {
+        let plan = &mut plans[stack.place];
+        let named = match stack.change() {
+            Some(Change::Overwritten) if !stack.key().kind().traits().is_temporary => {
+                Some(&mut plan.overwritten)
+            }
+            Some(Change::Deleted) if is_needed(stack) => Some(&mut plan.deleted),
+            _ => None,
+        };
+        let hidden = match named {
+            Some(named) => {
+                named.push(stack.key().clone());
+                None
+            }
+            None => Some(of_one(stack, now.minus(ages.hidden))),
+        };
+        let going = hidden.iter().flat_map(|one| &one.versions);
+        let count = going.clone().count() as u64;
+        plan.versions += count;
+        plan.kept += stack.versions.iter().skip(1).filter(|one| !one.is_marker).count() as u64 - count;
+        // Saturate, because a server may report any size.
+        plan.bytes = going.map(|(_, bytes)| *bytes).fold(plan.bytes, u64::saturating_add);
+        plan.hidden.extend(hidden.filter(|one| !one.versions.is_empty() || !one.markers.is_empty()));
+    }
+    Ok(plans)
+}
+
+/// The versions of `stack` that were hidden `before`.
+fn of_one(stack: &Stack, before: Timestamp) -> Hidden {
+    let (key, top) = (stack.key().clone(), stack.versions[0].id.clone());
+    let mut hidden = Hidden { key, top, versions: Vec::new(), markers: Vec::new() };
+    // Once a version is kept, all newer markers must be kept too.
+    let mut is_bare = true;
+    for (at, one) in stack.versions.iter().enumerate().rev() {
+        let hidden_since = at.checked_sub(1).map(|newer| stack.versions[newer].modified);
+        if one.is_marker {
+            hidden.markers.extend((is_bare && one.modified <= before).then(|| one.id.clone()));
+        } else if hidden_since.is_some_and(|since| since <= before) {
+            hidden.versions.push((one.id.clone(), one.size));
+        } else {
+            is_bare = false;
+        }
+    }
+    hidden
+}
+
+impl SweepPlan {
+    /// The objects out of sight without which a snapshot or a log is not whole.
+    pub fn lost(&self) -> impl Iterator<Item = &Key> {
+        let is_vital = |key: &&Key| key.kind().traits().is_data || key.kind().traits().rank == Rank::Index;
+        self.deleted.iter().chain(&self.overwritten).filter(is_vital)
+    }
+
+    /// Destroys the versions in `place`. Locked ones are kept and counted.
+    pub fn execute(
+        &self,
+        place: &Place,
+        _: &Clearance,
+        context: &Context<'_>,
+    ) -> Result<Swept, RecoverError> {
+        context.monitor.event(Event::Stage("clearing away"));
+        let (mut total, mut troubles) = (Swept::default(), BTreeMap::new());
+        for swept in for_all(&self.hidden, context, |hidden| destroy(place, hidden))? {
+            total.versions += swept.versions;
+            total.bytes = total.bytes.saturating_add(swept.bytes);
+            total.markers += swept.markers;
+            total.locked += swept.locked;
+            troubles.extend(swept.troubles.into_iter().map(|failure| (failure.key.clone(), failure)));
+        }
+        total.troubles = troubles.into_values().collect();
+        Ok(total)
+    }
+}
+
+fn destroy(place: &Place, hidden: &Hidden) -> Swept {
+    let mut swept = Swept::default();
+    let Some(vault) = place.client.store().vault() else { return swept };
+    match place.client.finish(vault.versions(hidden.key.as_str())) {
+        // Somebody may have brought the object back.
+        Ok(all) if all.iter().find(|one| one.key == hidden.key).is_some_and(|top| top.id == hidden.top) => {}
+        Ok(_) => return swept,
+        Err(error) => return Swept { troubles: vec![failure(&hidden.key, &error)], ..swept },
+    }
+    for (id, bytes) in &hidden.versions {
+        match place.client.finish(vault.delete_version(&hidden.key, id)) {
+            Ok(()) => {
+                (swept.versions, swept.bytes) = (swept.versions + 1, swept.bytes.saturating_add(*bytes))
+            }
+            Err(StoreError::Locked { .. }) => swept.locked += 1,
+            Err(error) => swept.troubles.push(failure(&hidden.key, &error)),
+        }
+    }
+    for id in
+        hidden.markers.iter().filter(|_| swept.versions == hidden.versions.len() as u64).collect::<Vec<_>>()
+    {
+        match place.client.finish(vault.delete_version(&hidden.key, id)) {
+            Ok(()) => swept.markers += 1,
+            Err(error) => swept.troubles.push(failure(&hidden.key, &error)),
+        }
+    }
+    swept
+}

@@ -1,0 +1,184 @@
+//! When a snapshot was made: one answer from all evidence. The dates in its record are only claims.
+//!
+//! A writer chooses `--time`, and may have a false clock. It cannot choose the date at which the store received
+//! the record. That date says nothing once a repository has been moved, so it counts only for a snapshot that
+//! claims to be newer than the config in the same store. For the others there is what has come before them: the
+//! repository itself, the epoch record that they used, and their parent.
+//!
+//! An import has the date of its source. A copy carries the evidence that was found for its original.
+
+use std::collections::{BTreeSet, HashMap};
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+
+use crate::base::ids::SnapshotId;
+use crate::base::time::Timestamp;
+use crate::repo::config::{Config, config_key};
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::snapshot::{Snapshot, parse_key};
+use crate::repo::validity::epoch_store;
+use crate::store::client::Client;
+use crate::store::error::StoreError;
+use crate::store::kind::ObjectKind;
+use crate::sys::parallel;
+use crate::text::format;
+
+/// Stores round their dates, and a record takes a moment to arrive.
+const ROUNDING: Duration = Duration::from_secs(1);
+/// How far a store's clock may be ahead before the beginning of a backup is doubted.
+const SKEW: Duration = Duration::from_secs(300);
+
+/// What a record says of its own making, beside `time` and `finished`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Dating {
+    /// When the backup really began, if its `time` was chosen.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub began: Option<Timestamp>,
+    /// For a snapshot made from another: what the evidence said of that one, if it was later than `finished`.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub not_before: Option<Timestamp>,
+}
+
+impl Dating {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+}
+
+/// What shows that a snapshot was not complete before a time.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Witness {
+    Itself,
+    Store,
+    Epoch,
+    Parent,
+    Original,
+}
+
+/// The earliest time at which a snapshot can have been complete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Made {
+    pub time: Timestamp,
+    pub witness: Witness,
+}
+
+impl Made {
+    /// A clause for messages.
+    pub fn describe(self) -> String {
+        let what = match self.witness {
+            Witness::Itself => "it was finished at",
+            Witness::Store => "the store received it at",
+            Witness::Epoch => "it follows a record of the repository from",
+            Witness::Parent => "it follows a snapshot that was finished at",
+            Witness::Original => "its original was stored at",
+        };
+        format!("{what} {}", format::timestamp(self.time))
+    }
+}
+
+/// The evidence outside the records. The default has none.
+#[derive(Clone, Debug, Default)]
+pub struct Dates {
+    /// The earliest date that any store has for a record, with that store's date for the config.
+    stored: HashMap<SnapshotId, (Timestamp, Option<Timestamp>)>,
+    /// When epoch records were written. Number 0 is the repository's creation.
+    epochs: HashMap<u64, Timestamp>,
+    finished: HashMap<SnapshotId, Timestamp>,
+}
+
+impl Dates {
+    pub fn read(client: &Client, keyring: &Keyring, snapshots: &[Snapshot]) -> Result<Self, StoreError> {
+        let finished = snapshots.iter().map(|one| (one.id, one.finished)).collect();
+        let mut dates = Self { finished, ..Self::default() };
+        match client.store().replicas() {
+            None => dates.add_store(client)?,
+            Some(replicas) => {
+                for store in replicas.set().members().iter().filter_map(|member| member.store()) {
+                    // The others have dates too, and a replica that is away is reported elsewhere.
+                    let _ = Client::new(store).and_then(|one| dates.add_store(&one));
+                }
+            }
+        }
+        let numbers: BTreeSet<u64> =
+            snapshots.iter().map(|one| one.epoch).filter(|number| *number > 0).collect();
+        let numbers: Vec<u64> = numbers.into_iter().collect();
+        let time = |number: &u64| Some((*number, epoch_store::time_of(client, keyring, *number)?));
+        dates.epochs =
+            parallel::map(client.at_once(numbers.len()), &numbers, time).into_iter().flatten().collect();
+        dates.epochs.extend(Config::load(client).ok().map(|config| (0, config.created)));
+        Ok(dates)
+    }
+
+    fn add_store(&mut self, client: &Client) -> Result<(), StoreError> {
+        let config = config_key();
+        let oldest = first_dates(client, config.as_str())?.into_iter().map(|(_, time)| time).min();
+        for (key, time) in first_dates(client, ObjectKind::Snapshot.prefix())? {
+            let Some((_, id)) = parse_key(&key) else { continue };
+            let known = self.stored.entry(id).or_insert((time, oldest));
+            *known = (*known).min((time, oldest));
+        }
+        Ok(())
+    }
+
+    /// When `snapshot` was complete, at the earliest.
+    pub fn complete(&self, snapshot: &Snapshot) -> Made {
+        let own = Made { time: snapshot.finished, witness: Witness::Itself };
+        let later =
+            |one: Made, other: Option<Made>| other.filter(|other| other.time > one.time).unwrap_or(one);
+        if snapshot.believed_import().is_some() || snapshot.is_remade() {
+            return later(
+                own,
+                snapshot.dating.not_before.map(|time| Made { time, witness: Witness::Original }),
+            );
+        }
+        let stored = self.stored.get(&snapshot.id).map(|(time, config)| (time.minus(ROUNDING), *config));
+        if let Some((time, Some(config))) = stored
+            && snapshot.finished >= config.minus(ROUNDING)
+        {
+            return later(own, Some(Made { time, witness: Witness::Store }));
+        }
+        let epoch =
+            self.epochs.get(&snapshot.epoch).or(self.epochs.get(&0)).map(|time| (*time, Witness::Epoch));
+        let parent =
+            snapshot.parent.and_then(|id| self.finished.get(&id)).map(|time| (*time, Witness::Parent));
+        // Another machine's clock may have been ahead, but nothing was made after it was stored.
+        let capped = |(time, witness): (Timestamp, Witness)| Made {
+            time: stored.map_or(time, |(at, _)| time.min(at)),
+            witness,
+        };
+        later(later(own, epoch.map(capped)), parent.map(capped))
+    }
+
+    /// The evidence against `snapshot` having begun by `time`, if there is any.
+    pub fn begun_after(&self, snapshot: &Snapshot, time: Timestamp) -> Option<Made> {
+        let complete = self.complete(snapshot);
+        let began = snapshot.dating.began.unwrap_or(snapshot.time);
+        let error = complete.time.minus(SKEW).seconds.saturating_sub(snapshot.finished.seconds).max(0);
+        (began.plus(Duration::from_secs(error.unsigned_abs())) > time).then_some(complete)
+    }
+
+    /// The `dating` of a snapshot that is made from `snapshot`.
+    pub fn carried(&self, snapshot: &Snapshot) -> Dating {
+        let not_before = Some(self.complete(snapshot).time).filter(|time| *time > snapshot.finished);
+        Dating { not_before, ..snapshot.dating }
+    }
+}
+
+/// The keys below `prefix`, each with the dates of all its versions, or else of the one that is there.
+fn first_dates(client: &Client, prefix: &str) -> Result<Vec<(String, Timestamp)>, StoreError> {
+    // An object that `recover` has written again keeps its first date in a version.
+    if let Some(Ok(versions)) = client.store().vault().map(|vault| client.finish(vault.versions(prefix))) {
+        return Ok(versions
+            .into_iter()
+            .filter(|one| !one.is_marker)
+            .map(|one| (one.key.to_string(), one.modified))
+            .collect());
+    }
+    let listed = if prefix.ends_with('/') {
+        client.list(prefix)?
+    } else {
+        client.stat(&config_key()).into_iter().collect()
+    };
+    Ok(listed.into_iter().filter_map(|meta| Some((meta.key.to_string(), meta.modified?))).collect())
+}

@@ -1,0 +1,74 @@
+//! The epoch record by which a recovery takes back what a collection has given up.
+//!
+//! It is the only way for a void snapshot to count again, and the caller has brought back all of its data.
+//! Packs that were being deleted are condemned anew, so that the next collection looks at them again.
+
+use std::collections::BTreeSet;
+
+use crate::base::ids::{ObjectHash, PackName};
+use crate::base::time::Timestamp;
+use crate::crypto::sign::PublicKey;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::layout::host_for_key;
+use crate::repo::snapshot::Snapshot;
+use crate::repo::validity::epoch::Epoch;
+use crate::repo::validity::epoch_store::{self, EpochError};
+use crate::repo::validity::heads::Heads;
+use crate::store::client::Client;
+
+#[derive(Clone, Debug, Default)]
+pub struct Amendment {
+    /// Void snapshots that enter the ledger.
+    pub snapshots: Vec<Snapshot>,
+    /// The hashes of planted records that backups have followed. The gaps that they leave are no losses.
+    pub junk: Vec<ObjectHash>,
+    /// Packs that the index names again, although they are gone.
+    pub gone: Vec<PackName>,
+    /// Removed keys that sign again.
+    pub keys: BTreeSet<PublicKey>,
+}
+
+impl Amendment {
+    pub fn is_empty(&self) -> bool {
+        self.snapshots.is_empty() && self.junk.is_empty() && self.gone.is_empty() && self.keys.is_empty()
+    }
+}
+
+/// Writes the next record, if there is anything to amend.
+pub fn write(
+    client: &Client,
+    keyring: &Keyring,
+    amendment: &Amendment,
+    now: Timestamp,
+) -> Result<(), EpochError> {
+    if amendment.is_empty() {
+        return Ok(());
+    }
+    let newest = epoch_store::decided(client, keyring)?;
+    let (before, number) = (&newest.epoch, newest.next);
+    // The host stays, because it names the machine that may prune.
+    let mut epoch = epoch_store::successor(&newest, &before.host, now);
+    epoch.closing.retain(|key| !amendment.keys.contains(key));
+    epoch.revoked.retain(|key| !amendment.keys.contains(key));
+    let mut heads = Heads::read(client, before)?.unwrap_or_else(|| Heads::begin(before));
+    amendment.junk.iter().for_each(|hash| heads.see_deleted(hash));
+    for snapshot in &amendment.snapshots {
+        heads.see(&host_for_key(&snapshot.host), snapshot.sequence);
+    }
+    epoch.heads = Some(heads.write(client, number)?);
+    if !amendment.snapshots.is_empty() {
+        let ledger = epoch_store::read_ledger(client, before)?;
+        let all = ledger.into_iter().chain(amendment.snapshots.iter().map(|one| one.id));
+        epoch.ledger = Some(epoch_store::write_list(client, number, all.map(|id| id.0).collect())?);
+    }
+    if before.doomed.is_some() || !amendment.gone.is_empty() {
+        let mut packs = amendment.gone.clone();
+        for list in [before.condemned, before.doomed].into_iter().flatten() {
+            packs.extend(epoch_store::read_packs(client, &list)?);
+        }
+        let list = epoch_store::write_list(client, number, packs.into_iter().map(|name| name.0).collect())?;
+        epoch = Epoch { doomed: None, ..epoch.condemn(list) };
+    }
+    // A collection that runs meanwhile may be deleting what has come back, so the recovery has to start over.
+    if epoch_store::write(client, keyring, &epoch)? { Ok(()) } else { Err(EpochError::Restless) }
+}

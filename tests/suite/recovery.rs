@@ -1,0 +1,252 @@
+//! What `recover` says and does in particular cases, and the ways from a wiped bucket to data.
+
+use std::fs;
+
+use lifeboat::crypto::x25519::Identity;
+use serde_json::Value;
+
+use crate::cold::fake::Fake;
+use crate::kinds::EVERYTHING;
+use crate::program::{Run, finish};
+use crate::runbook::Site;
+use crate::world::assert_same;
+
+/// A site whose repository is in a locked bucket.
+struct Locked {
+    site: Site,
+    fake: Fake,
+}
+
+impl Locked {
+    fn empty() -> Self {
+        let (site, fake) = (Site::new(), Fake::locking());
+        fake.list_in_pages_of(1000);
+        fake.bucket(|bucket| bucket.now = chrono::Utc::now().timestamp() - 3600);
+        let (file, old) = (site.path("etc/lifeboat.toml"), site.path("repo").display().to_string());
+        let url = format!("s3://{}&lock=governance&lock-for=30d", fake.url());
+        fs::write(&file, fs::read_to_string(&file).unwrap().replace(&old, &url)).unwrap();
+        Self { site, fake }
+    }
+
+    fn new() -> Self {
+        let locked = Self::empty();
+        locked.ends(0, &format!("init --recipient {}", locked.identity("identity")));
+        locked
+    }
+
+    fn identity(&self, name: &str) -> String {
+        let identity = Identity::generate();
+        fs::write(self.site.path(name), identity.to_secret_text().expose()).unwrap();
+        identity.to_recipient().to_string()
+    }
+
+    fn command(&self, line: &str) -> std::process::Command {
+        let mut command = self.site.command(&line.split(' ').collect::<Vec<_>>());
+        command.env_remove("LIFEBOAT_REPO").env("AWS_EC2_METADATA_DISABLED", "true");
+        command.env("AWS_ACCESS_KEY_ID", "id").env("AWS_SECRET_ACCESS_KEY", "secret");
+        command
+    }
+
+    #[track_caller]
+    fn ends(&self, status: i32, line: &str) -> Run {
+        let run = finish(self.command(line));
+        assert_eq!(run.status, Some(status), "{line}: {}{}", run.stdout, run.stderr);
+        run
+    }
+
+    fn back_up(&self, text: &str) -> String {
+        fs::write(self.site.path("source/text"), text).unwrap();
+        let report: Value = serde_json::from_str(&self.ends(0, "backup home --json").stdout).unwrap();
+        report["snapshot"].as_str().unwrap().to_owned()
+    }
+
+    fn count(&self) -> usize {
+        let listed: Value = serde_json::from_str(&self.ends(0, "snapshots --json").stdout).unwrap();
+        listed["snapshots"].as_array().unwrap().len()
+    }
+
+    /// A time by the bucket's clock, between what came before and what comes after.
+    fn moment(&self) -> String {
+        self.fake.pass(20);
+        chrono::DateTime::from_timestamp(self.fake.now() - 10, 0).unwrap().format("%FT%TZ").to_string()
+    }
+
+    fn keys(&self, part: &str) -> Vec<String> {
+        self.fake.bucket(|bucket| {
+            bucket.listed().map(|(key, _)| key.clone()).filter(|key| key.contains(part)).collect()
+        })
+    }
+
+    fn wipe(&self) {
+        self.keys("").iter().for_each(|key| self.fake.bucket(|bucket| bucket.delete(key)));
+        self.forget_all();
+    }
+
+    fn forget_all(&self) {
+        let _ = ["state", "cache"].map(|name| fs::remove_dir_all(self.site.path(name)));
+    }
+
+    fn assert_is_back(&self, target: &str) {
+        let source = self.site.path("source");
+        assert_same(&source, &self.site.path(target).join(source.strip_prefix("/").unwrap()));
+    }
+}
+
+#[test]
+fn what_was_forgotten_until_a_time_stays_so_and_later_protections_come_back() {
+    let locked = Locked::new();
+    let [old, kept, _] = ["one", "two", "three"].map(|text| locked.back_up(text));
+    locked.ends(0, &format!("forget {old} --prune"));
+    locked.ends(0, &format!("protect {kept}"));
+    let clean = locked.moment();
+    locked.ends(0, &format!("protect {kept} --release"));
+    locked.ends(0, &format!("forget {kept} --prune"));
+    let done = locked.ends(0, &format!("recover --as-of {clean} --apply")).stdout;
+    assert!(
+        done.contains("2 snapshots, no damage") && done.contains("too: lifeboat recover --apply"),
+        "{done}"
+    );
+    assert!(locked.ends(2, &format!("forget {kept}")).stderr.contains("is protected"));
+    locked.ends(0, "recover --apply");
+    assert_eq!(locked.count(), 3);
+    ["prune", "check --read-data"].iter().for_each(|line| drop(locked.ends(0, line)));
+}
+
+#[test]
+fn without_a_key_a_wiped_bucket_comes_back_but_a_thiefs_prune_is_not_called_undone() {
+    let locked = Locked::new();
+    let [old, _] = ["one", "two"].map(|text| locked.back_up(text));
+    locked.identity("stranger");
+    locked.wipe();
+    assert!(locked.ends(10, "snapshots").stderr.contains("`lifeboat recover`"));
+    assert!(locked.ends(0, "recover --apply --identity stranger").stderr.contains("without a key"));
+    let clean = locked.moment();
+    locked.ends(0, &format!("forget {old} --prune"));
+    let left = locked.ends(12, &format!("recover --as-of {clean} --apply --identity stranger")).stdout;
+    assert!(left.contains("not complete"), "{left}");
+    locked.ends(0, &format!("recover --as-of {clean} --apply"));
+    assert_eq!(locked.count(), 2);
+}
+
+#[test]
+fn what_is_destroyed_is_named_and_the_rest_comes_back() {
+    let locked = Locked::new();
+    locked.back_up("one");
+    let before = locked.keys("packs/");
+    let lost = locked.back_up("two");
+    for key in locked.keys("packs/").iter().filter(|key| !before.contains(key)) {
+        locked.fake.bucket(|bucket| {
+            assert!(bucket.delete_version(key, &bucket.current(key).unwrap().id.clone(), true))
+        });
+    }
+    locked.wipe();
+    assert!(locked.ends(4, "recover --apply").stdout.contains("NOT EVERYTHING IS BACK"));
+    locked.ends(4, "lock sweep --older-than 0s --dry-run");
+    locked.ends(0, &format!("forget {lost}"));
+    assert_eq!(
+        locked.ends(0, &format!("cat latest:{}", locked.site.path("source/text").display())).stdout,
+        "one"
+    );
+}
+
+#[test]
+fn an_owner_whom_a_thief_has_locked_out_is_told_the_way_back_in() {
+    let locked = Locked::new();
+    locked.back_up("one");
+    let listed: Value = serde_json::from_str(&locked.ends(0, "key list --json").stdout).unwrap();
+    let own = listed["slots"][0]["name"].as_str().unwrap().to_owned();
+    locked.moment();
+    locked
+        .ends(0, &format!("key add --role restorer --label thief --recipient {}", locked.identity("thief")));
+    locked.ends(0, &format!("key remove {own} --identity thief"));
+    locked.ends(0, "key rotate --identity thief");
+    locked.forget_all();
+    locked.moment();
+    let refused = locked.ends(12, "recover --apply").stderr;
+    locked.ends(0, refused.split_once("did that: lifeboat ").unwrap().1.trim());
+    locked.back_up("two");
+    locked.ends(0, "key remove thief");
+    locked.ends(0, "key rotate");
+    locked.moment();
+    locked.wipe();
+    let done = locked.ends(0, "recover --apply").stdout;
+    assert!(done.contains("2 snapshots, no damage") && done.contains("restorer-thief-"), "{done}");
+    locked.ends(12, "snapshots --identity thief");
+}
+
+#[test]
+fn no_second_rotation_takes_the_place_of_one_that_a_thief_has_hidden() {
+    let locked = Locked::new();
+    locked.ends(0, "key rotate");
+    locked.back_up("one");
+    locked.keys("keys/generations/").iter().for_each(|key| locked.fake.bucket(|bucket| bucket.delete(key)));
+    assert!(locked.ends(4, "key rotate").stderr.contains("`lifeboat recover`"));
+    ["recover --apply", "key rotate", "check --read-data"].iter().for_each(|line| drop(locked.ends(0, line)));
+}
+
+#[test]
+fn a_kit_and_a_rescue_read_a_wiped_bucket_as_it_was() {
+    let locked = Locked::new();
+    locked.back_up("precious");
+    fs::write(locked.site.path("kit.pass"), "a passphrase for the kit").unwrap();
+    locked.ends(0, "config publish");
+    locked.ends(0, "kit create --print --new-passphrase-file kit.pass");
+    let clean = locked.moment();
+    locked.wipe();
+    let url = format!("s3://{}", locked.fake.url());
+    let mut open =
+        locked.command(&format!("kit open kit --repo {url} --passphrase-file kit.pass --as-of {clean}"));
+    open.env("LIFEBOAT_CONFIG", locked.site.path("etc/new.toml")).env_remove("LIFEBOAT_IDENTITY_FILE");
+    let opened = finish(open);
+    assert!(opened.status == Some(0) && opened.stdout.contains("--as-of"), "{opened:?}");
+    locked.ends(0, &format!("rescue --target back --as-of {clean}"));
+    locked.assert_is_back("back");
+    assert_eq!(locked.keys(""), [""; 0], "nothing was written");
+}
+
+#[test]
+fn a_database_is_recovered_from_a_wiped_bucket_as_it_was() {
+    let locked = Locked::empty();
+    fs::copy(crate::releases::releases()[2].join("keys/restorer.txt"), locked.site.path("identity")).unwrap();
+    EVERYTHING.iter().for_each(|(key, body)| locked.fake.put_behind(&format!("pre/fix/{key}"), body));
+    let (clean, line) = (locked.moment(), "database restore main --host db1 --at latest --to then --dry-run");
+    let planned = locked.ends(0, line).stdout;
+    locked.wipe();
+    assert_eq!(locked.ends(0, &format!("{line} --as-of {clean}")).stdout, planned);
+    assert!(locked.ends(0, &format!("wal list --as-of {clean}")).stdout.contains("db1/main"));
+}
+
+#[test]
+fn the_ransomware_runbook_goes_from_a_wiped_bucket_to_the_data() {
+    let locked = Locked::new();
+    let good = locked.back_up("precious");
+    let clean = chrono::Utc::now().format("%FT%TZ");
+    std::thread::sleep(std::time::Duration::from_millis(1100));
+    locked.back_up("encrypted");
+    locked.ends(0, &format!("forget {good} --prune"));
+    locked.wipe();
+    locked.ends(0, "runbook init ransomware");
+    let target = locked.site.path("back");
+    let mut command = locked.command(&format!(
+        "runbook run ransomware --input before={clean} --input target={}",
+        target.display()
+    ));
+    let mut child = command.stdout(std::process::Stdio::null()).spawn().unwrap();
+    assert_eq!(locked.site.attend(&mut child), Some(0));
+    child.wait().unwrap();
+    fs::write(locked.site.path("source/text"), "precious").unwrap();
+    let restored = target.join(locked.site.path("source/text").strip_prefix("/").unwrap());
+    assert_eq!(fs::read_to_string(restored).unwrap(), "precious");
+}
+
+#[test]
+fn a_protected_snapshot_and_its_decision_stay_locked_beyond_the_window() {
+    let locked = Locked::new();
+    let [old, unprotected, _] = ["one", "two", "three"].map(|text| locked.back_up(text));
+    locked.ends(0, &format!("protect {old}"));
+    let audit: Value = serde_json::from_str(&locked.ends(0, "lock audit --window 0s --json").stdout).unwrap();
+    let audited = audit["stores"][0]["snapshots"].to_string();
+    assert!(audited.contains(&old) && !audited.contains(&unprotected), "{audit}");
+    locked.keys("decisions/").iter().for_each(|key| locked.fake.bucket(|bucket| bucket.delete(key)));
+    assert!(locked.ends(5, "lock audit --window 0s").stdout.contains("decisions/"));
+}
