@@ -4,6 +4,7 @@ use crate::backup::error::BackupError;
 use crate::base::monitor::{Interrupt, Monitor};
 use crate::health::record::Record;
 use crate::job::after::Done;
+use crate::job::dumps::Dump;
 use crate::job::error::JobError;
 use crate::job::spec::Destination;
 use crate::job::spec::Work;
@@ -15,6 +16,8 @@ pub trait Caller {
 
     /// The settings as they are now.
     fn work(&self) -> Result<Work, Self::Failure>;
+    /// The databases. Asked after the project, because its absence explains that of their containers.
+    fn dumps(&self) -> Result<Vec<Dump>, Self::Failure>;
     /// Opens the repository. Not called if the sources cannot be prepared.
     fn destination(&self) -> Result<Destination, Self::Failure>;
     /// The record of the job's earlier backups.

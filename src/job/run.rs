@@ -45,7 +45,7 @@ impl<'a> Reserved<'a> {
 
 /// Makes the snapshot, and does what follows it. By itself, this is a backup without a job.
 pub fn back_up<C: Caller>(caller: &C) -> Result<Done, C::Failure> {
-    let work = complete(caller.work()?)?;
+    let work = complete(caller)?;
     let mut first = Some(resolve(&work, caller)?);
     let destination = caller.destination()?;
     let progress = caller.progress();
@@ -65,11 +65,13 @@ pub fn back_up<C: Caller>(caller: &C) -> Result<Done, C::Failure> {
     Ok(done)
 }
 
-/// `work` with the paths of its project.
-pub fn complete(mut work: Work) -> Result<Work, JobError> {
+/// The caller's work, with the paths of its project and with its dumps.
+pub fn complete<C: Caller>(caller: &C) -> Result<Work, C::Failure> {
+    let mut work = caller.work()?;
     if let Some(spec) = &work.project {
         project::add(spec, &mut work.options)?;
     }
+    work.dumps = caller.dumps()?;
     Ok(work)
 }
 

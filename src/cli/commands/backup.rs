@@ -23,7 +23,6 @@ use crate::cli::settings::model::Job;
 use crate::cli::values::{parse_host, parse_tag, parse_time};
 use crate::cli::{fleet, stating};
 use crate::health::record::Records;
-use crate::job::caller::Caller as _;
 use crate::job::hooks;
 use crate::job::run::{Reserved, back_up, complete, resolve};
 use crate::notify::alarm::advice;
@@ -104,6 +103,8 @@ pub struct Args {
     pub host: Option<String>,
 
     /// Record this time as the snapshot's, instead of now
+    ///
+    /// `rescue --before` goes by when the snapshot was really made.
     #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub time: Option<Timestamp>,
 
@@ -313,6 +314,6 @@ fn activity(context: &Context, job: Option<Job<'_>>) -> Option<Activity> {
 
 fn preview(args: &Args, context: &Context, job: Option<Job<'_>>) -> CommandResult {
     let caller = CommandLine::new(args, context, job)?;
-    let work = complete(caller.work()?)?;
+    let work = complete(&caller)?;
     dry_run(context, job, &work.options, resolve(&work, &caller)?)
 }

@@ -5,6 +5,7 @@ use std::cell::RefCell;
 use crate::base::monitor::Interrupt;
 use crate::cli::commands::backup::{Args, report, task};
 use crate::cli::context::{Context, RepositoryChoice};
+use crate::cli::databases;
 use crate::cli::exit::Failure;
 use crate::cli::progress::Progress;
 use crate::cli::settings::model::Job;
@@ -13,6 +14,7 @@ use crate::cli::{disks, locks, opening, replicas};
 use crate::health::record::{Figures, Record, Records};
 use crate::job::after::Done;
 use crate::job::caller::Caller;
+use crate::job::dumps::Dump;
 use crate::job::spec::{Destination, Work};
 use crate::repo::open::prefetch::Purpose;
 
@@ -47,6 +49,10 @@ impl Caller for CommandLine<'_> {
 
     fn work(&self) -> Result<Work, Failure> {
         task::work(self.args, self.context, self.job)
+    }
+
+    fn dumps(&self) -> Result<Vec<Dump>, Failure> {
+        self.job.map_or(Ok(Vec::new()), |(_, job)| databases::dumps(job, self.context))
     }
 
     fn destination(&self) -> Result<Destination, Failure> {

@@ -12,7 +12,6 @@ use crate::base::time::Clock as _;
 use crate::cli::choosing::own_host;
 use crate::cli::commands::backup::Args;
 use crate::cli::context::Context;
-use crate::cli::databases;
 use crate::cli::exit::Failure;
 use crate::cli::settings::model::{Job, JobSettings};
 use crate::cli::settings::protect::{FreezeSettings, SnapshotSettings};
@@ -105,7 +104,7 @@ pub fn work(args: &Args, context: &Context, job: Option<Job<'_>>) -> Result<spec
     Ok(spec::Work {
         options: options(args, context, job, source)?,
         project: settings.and_then(project),
-        dumps: settings.map(|job| databases::dumps(job, context)).transpose()?.unwrap_or_default(),
+        dumps: Vec::new(),
         system: system(args, settings)?,
         freeze: job.and_then(|(name, job)| Some(freeze_spec(name, job.freeze.as_ref()?))),
         volumes: settings.and_then(|job| job.snapshot.as_ref()).map(method),
