@@ -18,7 +18,7 @@ use crate::base::limits;
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
-use crate::store::kind::Rank;
+use crate::store::kind::{Locking, Rank};
 use crate::store::replicas::Set;
 use crate::store::replicas::breaker::State;
 use crate::store::replicas::compare::{Standing, most_common};
@@ -227,7 +227,10 @@ impl Set {
             }
         }
         let copies = self.readable_copies(key, limits::PACK_MAX_BYTES).await;
-        let is_voted = key.is_contested() || member.queue.contains(key);
+        // A majority may hold the same damage. It decides only where a mistake costs nothing, or against a
+        // write that is known to have failed. Reads queue contested keys for merely being outvoted.
+        let traits = key.kind().traits();
+        let is_voted = traits.locking == Locking::Never || !traits.is_contested && member.queue.contains(key);
         let Some(right) = self.right_one(key, &copies, is_voted, vouching).await else {
             let why = format!("the copies differ, and none was changed{DEEP_ADVICE}");
             return Err(self.too_few(key, "copy", why));

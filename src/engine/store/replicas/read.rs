@@ -133,9 +133,9 @@ impl Set {
             };
             match joined {
                 Some(Ok((_, Ok(found)))) => {
-                    // Do not queue snapshot records here: they must not arrive before their packs. A missed
-                    // write has already queued the record; otherwise `replica sync` copies it, packs first.
-                    let is_record = key.kind() == ObjectKind::Snapshot;
+                    // Do not queue snapshots or segments here: they must not arrive before their packs. A missed
+                    // write has already queued them; otherwise `replica sync` copies them, packs first.
+                    let is_record = [ObjectKind::Snapshot, ObjectKind::Segment].contains(&key.kind());
                     for at in reading.lacking.into_iter().filter(|_| !is_record) {
                         self.missed(&self.members[at], key, Task::Put);
                     }
