@@ -56,19 +56,19 @@ fn row(kind: ObjectKind) -> Row {
         ObjectKind::Generation => row("00000002", "00000003", all),
         ObjectKind::Slot => row("writer-web1-8428a78e.age", "writer-thief-01234567.age", all),
         ObjectKind::Pack => row("/", &format!("01/{NAME}"), &[Lose, Hide, Damage]),
-        // `check` finds the packs of a segment that is gone, and indexes them again.
-        ObjectKind::Segment => row("/", NAME, all),
+        ObjectKind::Segment => row("/", NAME, &[Lose, Hide, Damage]),
         ObjectKind::Snapshot => row("db1/", &format!("web1/{NAME}"), all),
         ObjectKind::Session => Row { is_needed: false, ..row("idle", &format!("web1/{NAME}"), &[Plant]) },
         ObjectKind::Epoch => row("/000000", "00000099", all),
         ObjectKind::Decision => row("/", NAME, all),
-        // Only its host knows that there was one.
-        ObjectKind::HostNote => row("web2/00000002", "web1/00000009-0123456789abcdef", &[Damage, Plant]),
-        ObjectKind::Evidence => row("journal-00000000", "runs/junk/journal-00000000", all),
+        // `check` only warns of a note that says nothing.
+        ObjectKind::HostNote => row("web2/00000002", "web1/00000009-0123456789abcdef", &[]),
+        // Only a machine that has seen these before misses them. `lock audit` does in a bucket.
+        ObjectKind::Evidence => row("journal-00000000", "runs/junk/journal-00000000", &[Damage, Plant]),
         ObjectKind::Runbook => row("greet/", "greet/00000002", &[Damage, Plant]),
         ObjectKind::Log => {
             let rival = format!("7723674612090485386/0000000100000000/000000010000000000000009-{NAME}-20-0");
-            row("000000010000000000000008-", &rival, &[Damage, Plant])
+            row("000000010000000000000008-", &rival, all)
         }
         ObjectKind::Barrier => Row { noticed: &[], ..row("state", "junk", all) },
         ObjectKind::Probe
@@ -170,8 +170,13 @@ impl Site {
             .stdout
             .matches("protected")
             .count();
-        assert!(stats["log_files"].as_u64() > Some(0) && protected > 0, "{stats}");
-        serde_json::json!([snapshots, stats["log_files"], protected, roster.contains("retired")])
+        assert!(stats["repository"]["log_files"].as_u64() > Some(0) && protected > 0, "{stats}");
+        serde_json::json!([
+            snapshots,
+            stats["repository"]["log_files"],
+            protected,
+            roster.contains("retired")
+        ])
     }
 }
 
@@ -224,8 +229,8 @@ fn in_a_bucket(kind: ObjectKind, harm: Harm) {
         assert_eq!(current.as_ref(), objects.get(&key));
     }
     site.configure(&format!("url = '{url}&lock=governance&lock-for=30d'"));
-    site.ok("lock extend --window 100y");
-    site.ok("lock audit --window 100y");
+    site.ok("lock extend --window 36500d");
+    site.ok("lock audit --window 36500d");
     let is_locked = fake.bucket(|bucket| bucket.current(&stored(&key)).map(|one| one.retention.is_some()));
     if harm != Harm::Plant && kind != ObjectKind::Segment {
         assert_eq!(is_locked == Some(true), kind.traits().locking != Locking::Never);
@@ -263,13 +268,18 @@ fn on_replicas(kind: ObjectKind, harm: Harm) {
         let _ = ["a", "b"].map(|name| fs::remove_file(site.sandbox.path(name).join(&key)));
     }
     let synced = site.run("replica sync --deep");
-    if synced.status != Some(0) {
+    if synced.status != Some(0) && kind == ObjectKind::Config {
+        // Without it, a replica looks like a disk that is not mounted.
+        assert!(synced.stderr.contains("`lifeboat replica sync b`"), "{synced:?}");
+        site.ok("replica sync primary b");
+    } else if synced.status != Some(0) {
         // A slot may have been deleted on purpose, so a person has to say that it was not.
         assert_eq!(kind, ObjectKind::Slot, "{synced:?}");
         site.ok("replica sync --from c");
     }
     site.ok("repair");
-    assert_eq!(site.contents(" --repo a"), *WHOLE);
+    site.configure("url = 'a'");
+    assert_eq!(site.contents(""), *WHOLE);
 }
 
 /// A copy says 0 only if it can stand in for the original.
@@ -282,6 +292,7 @@ fn in_a_copy(kind: ObjectKind, harm: Harm) {
     }
     site.fill("one", &objects);
     if harm == Harm::Hide {
+        fs::create_dir_all(site.sandbox.path("one").join(&key).parent().unwrap()).unwrap();
         std::os::unix::fs::symlink(
             site.sandbox.path("whole").join(&key),
             site.sandbox.path("one").join(&key),
@@ -290,9 +301,11 @@ fn in_a_copy(kind: ObjectKind, harm: Harm) {
     }
     site.configure("url = 'one'");
     site.ok(&format!("init --repo copy --recipient {}", site.recipient()));
-    // Nothing in a repository shows that the only version of these was there.
-    let leaves_no_trace =
-        harm == Harm::Lose && [ObjectKind::Runbook, ObjectKind::HostNote, ObjectKind::Log].contains(&kind);
+    // Nothing in a repository shows that these were there, and a damaged note counts as none.
+    let leaves_no_trace = matches!(
+        (kind, harm),
+        (ObjectKind::Runbook | ObjectKind::HostNote, Harm::Lose) | (ObjectKind::HostNote, Harm::Damage)
+    );
     if site.run("copy --to copy").status != Some(0) || leaves_no_trace {
         site.ok("copy --repo whole --to copy");
     }

@@ -149,9 +149,8 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     let mut rows = Vec::new();
     let result = copy_each(args, &mut copier, &chosen, heals, &mut rows);
     let result = if args.dry_run { result } else { result.and(copier.finish()) };
-    let copy_log = || {
-        wal::copy::copy((indexed.repository(), &target), &chosen, args.dry_run, SystemClock.now(), interrupt)
-    };
+    let copy_log =
+        || wal::copy::copy((&indexed, &target), &chosen, args.dry_run, SystemClock.now(), interrupt);
     let log = result.is_ok().then(copy_log).transpose()?.unwrap_or_default();
     progress.finish();
     if !args.dry_run && result.is_ok() {

@@ -18,11 +18,19 @@ use crate::sys::clock::SystemClock;
 /// Lets the target judge the hosts of `copied` by their own objectives, and know who is retired.
 pub(super) fn notes(context: &Context, repositories: (&Repository, &Repository), copied: &[Snapshot]) {
     let hosts = copied.iter().map(|snapshot| snapshot.host.as_str()).collect();
-    if let Err(error) = members::copy_notes(repositories, &hosts, SystemClock.now()) {
-        let failure = Failure::from(error);
-        context
-            .output
-            .warning(&format!("the objectives of the hosts were not copied: {}", failure.message()));
+    match members::copy_notes(repositories, &hosts, SystemClock.now()) {
+        Ok(true) => {}
+        Ok(false) => {
+            let text = "not copied: a note about a host, which cannot be read".into();
+            context.skip(&Skipped { text, kind: ErrorKind::Partial });
+        }
+        // The policy of an older bucket may refuse them, which costs no backup.
+        Err(error) => {
+            let failure = Failure::from(error);
+            context
+                .output
+                .warning(&format!("the objectives of the hosts were not copied: {}", failure.message()));
+        }
     }
 }
 

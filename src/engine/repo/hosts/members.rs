@@ -48,6 +48,8 @@ pub struct Notes {
     pub valid: Vec<Note>,
     /// Objects that say nothing.
     pub invalid: Vec<Key>,
+    /// How many the store lists, and does not hand out.
+    pub unread: usize,
     /// All their keys.
     pub listed: Vec<Key>,
 }
@@ -64,11 +66,17 @@ impl Notes {
         let known: HashSet<&str> = valid.iter().map(|note| note.key.as_str()).collect();
         let new: Vec<Key> = listed.iter().filter(|key| !known.contains(key.as_str())).cloned().collect();
         let read = notes::read(client, keyring, &new)?;
+        read.unread.iter().for_each(|why| repository.listener().warn(why));
         if valid.len() != before || !read.notes.is_empty() {
             valid.extend(read.notes);
             cache(repository, NOTES_FILE, &valid);
         }
-        Ok(Self { valid, invalid: read.invalid.into_iter().map(|(key, _)| key).collect(), listed })
+        Ok(Self {
+            valid,
+            invalid: read.invalid.into_iter().map(|(key, _)| key).collect(),
+            listed,
+            unread: read.unread.len(),
+        })
     }
 
     /// The keys of the objects that nobody needs any more.
@@ -123,8 +131,12 @@ pub fn follow_renames(
         let earlier = snapshots.iter_mut().filter(|one| one.host == *old && one.time <= time);
         for snapshot in earlier {
             snapshot.host.clone_from(new);
-            // A person has said that the other name is no other machine.
-            snapshot.machine.iter_mut().for_each(|machine| machine.name = None);
+            if let Some(machine) = &mut snapshot.machine {
+                // A person has said that this is no other machine. But each name has counted by itself, and
+                // numbers are compared only if `since` is the same.
+                (machine.name, machine.tally) = (None, None);
+                machine.since.seconds -= 1;
+            }
         }
     }
     twins::distinguish(snapshots.iter_mut());
@@ -132,12 +144,12 @@ pub fn follow_renames(
 }
 
 /// Gives `target` the notes of `source` about these `hosts`, so that copies of their snapshots are judged
-/// like the originals. A later decision in `target` stays.
+/// like the originals. A later decision in `target` stays. Returns false if one cannot be read.
 pub fn copy_notes(
     (source, target): (&Repository, &Repository),
     hosts: &BTreeSet<&str>,
     now: Timestamp,
-) -> Result<(), HostsError> {
+) -> Result<bool, HostsError> {
     let revoked = &epoch_store::newest_intact(source.client(), source.keyring())?.revoked;
     let (theirs, mut ours) = (Notes::read(source)?, Notes::read(target)?);
     let here = notes::current(&ours.valid, &BTreeSet::new()).0;
@@ -156,7 +168,7 @@ pub fn copy_notes(
             ours.listed.push(key);
         }
     }
-    Ok(())
+    Ok(theirs.unread == 0)
 }
 
 /// The key slots, by name.

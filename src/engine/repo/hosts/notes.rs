@@ -13,6 +13,7 @@ use std::collections::{BTreeSet, HashSet};
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use crate::base::error_kind::chain;
 use crate::base::hex;
 use crate::base::role::Role;
 use crate::base::time::Timestamp;
@@ -197,6 +198,8 @@ pub struct Read {
     pub notes: Vec<Note>,
     /// Objects that are damaged, or say what their signer may not say, with the reason.
     pub invalid: Vec<(Key, String)>,
+    /// Why others cannot be read, which may well be intact.
+    pub unread: Vec<String>,
 }
 
 /// Reads the notes `keys`. Those that have been deleted meanwhile are left out.
@@ -207,7 +210,9 @@ pub fn read(client: &Client, keyring: &Keyring, keys: &[Key]) -> Result<Read, Ev
         match found {
             Ok(note) => read.notes.push(note),
             Err(EvidenceError::NotFound { .. }) => {}
-            Err(EvidenceError::Store { source, .. }) if source.is_of_one_object() => {}
+            Err(EvidenceError::Store { source, .. }) if source.is_of_one_object() => {
+                read.unread.push(chain(&source))
+            }
             // With keys from before a rotation, an intact note looks damaged.
             Err(error) if error.proves_nothing() && keyring.need_newest().is_err() => {}
             Err(error) if error.proves_nothing() => read.invalid.push((key.clone(), error.to_string())),

@@ -5,16 +5,17 @@ use std::collections::BTreeSet;
 use crate::base::monitor::Interrupt;
 use crate::base::time::Timestamp;
 use crate::repo::open::Repository;
+use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::wal::authors::Reader;
 use crate::repo::wal::base::{Base, spans};
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::log::Log;
-use crate::repo::wal::name::Stored;
+use crate::repo::wal::name::{Stored, folder_of};
 use crate::repo::wal::object::Plain;
 use crate::repo::wal::push::{Known, Pushed};
 use crate::repo::wal::stream::ahead;
-use crate::repo::wal::window::expired;
+use crate::repo::wal::window::{expired, reach};
 use crate::sys::parallel;
 
 /// What a copy of logs has done, or would do.
@@ -28,18 +29,25 @@ pub struct Copied {
 /// Copies what the base backups in `snapshots` need, and `target` lacks. The copies bear the target's
 /// signature, so the log of an author who is not trusted here is left out.
 pub fn copy(
-    (source, target): (&Repository, &Repository),
+    (source, target): (&IndexedRepository, &Repository),
     snapshots: &[Snapshot],
     is_dry_run: bool,
     now: Timestamp,
     interrupt: &Interrupt,
 ) -> Result<Copied, WalError> {
+    let (known, source) = (source.damage(), source.repository());
     let (bases, mut copied) = (Base::all(snapshots), Copied::default());
     for system in bases.iter().map(|base| base.system).collect::<BTreeSet<u64>>() {
         let spans = spans(&bases);
         let log = Log::load(source, system)?.with_lines_of(&spans);
-        let there = Log::load(target, system)?.files;
-        let skipped = there.iter().chain(expired(&log, &spans, now));
+        let there = Log::load(target, system)?;
+        let has = |name: &str| there.files.iter().any(|(stored, _)| stored.name == name);
+        let gaps = reach(&log, &spans, now).gaps.into_iter().map(|(gap, _)| gap);
+        let finding = |name: &str| format!("wal-gap {}{name}", folder_of(system, name));
+        let is_accepted = |name: &str| known.has_accepted(&finding(name), &BTreeSet::new());
+        let gaps = gaps.filter(|gap| gap.is_settled(now) && !has(&gap.name) && !is_accepted(&gap.name));
+        copied.failures.extend(gaps.map(|gap| WalError::Gap { name: gap.name, reach: String::new() }));
+        let skipped = there.files.iter().chain(expired(&log, &spans, now));
         let skipped: BTreeSet<&str> = skipped.map(|(stored, _)| stored.name.as_str()).collect();
         let wanted = log.files.iter().filter(|(stored, _)| !skipped.contains(stored.name.as_str()));
         if is_dry_run {
