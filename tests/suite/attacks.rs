@@ -19,7 +19,7 @@ use serde_json::Value;
 use crate::dice::Dice;
 use crate::program::{Run, Sandbox, finish};
 use crate::seaweed::{OWNER, Weed, weed};
-use crate::vault::{now, store};
+use crate::vault::{make_locked_bucket, now, store};
 use crate::world::noise;
 
 const FOLDERS: [&str; 10] =
@@ -261,6 +261,7 @@ impl History {
 #[test]
 fn the_printed_commands_bring_back_everything_that_was_locked() {
     let Some(weed) = weed() else { return };
+    make_locked_bucket(weed);
     let number = |name, usual| std::env::var(name).map_or(usual, |text| text.parse::<u64>().unwrap());
     let (first, count) = (number("LIFEBOAT_TEST_ATTACK_SEED", 0), number("LIFEBOAT_TEST_ATTACKS", 6));
     let (next, failed) = (AtomicU64::new(first), Mutex::new(Vec::new()));

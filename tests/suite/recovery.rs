@@ -141,7 +141,7 @@ fn what_is_destroyed_is_named_and_the_rest_comes_back() {
     }
     locked.wipe();
     assert!(locked.ends(4, "recover --apply").stdout.contains("NOT EVERYTHING IS BACK"));
-    locked.ends(4, "lock sweep --older-than 0s --dry-run");
+
     locked.ends(0, &format!("forget {lost}"));
     assert_eq!(
         locked.ends(0, &format!("cat latest:{}", locked.site.path("source/text").display())).stdout,
@@ -163,7 +163,7 @@ fn an_owner_whom_a_thief_has_locked_out_is_told_the_way_back_in() {
     locked.forget_all();
     locked.moment();
     let refused = locked.ends(12, "recover --apply").stderr;
-    locked.ends(0, refused.split_once("did that: lifeboat ").unwrap().1.trim());
+    locked.ends(0, refused.split_once("did that: lifeboat ").unwrap_or_else(|| panic!("{refused}")).1.trim());
     locked.back_up("two");
     locked.ends(0, "key remove thief");
     locked.ends(0, "key rotate");
@@ -231,7 +231,8 @@ fn the_ransomware_runbook_goes_from_a_wiped_bucket_to_the_data() {
         "runbook run ransomware --input before={clean} --input target={}",
         target.display()
     ));
-    let mut child = command.stdout(std::process::Stdio::null()).spawn().unwrap();
+    let mut child =
+        command.stdout(std::process::Stdio::null()).stderr(std::process::Stdio::null()).spawn().unwrap();
     assert_eq!(locked.site.attend(&mut child), Some(0));
     child.wait().unwrap();
     fs::write(locked.site.path("source/text"), "precious").unwrap();

@@ -35,10 +35,7 @@ impl Vault {
         let identity = Identity::generate();
         std::fs::write(sandbox.path("identity"), identity.to_secret_text().expose()).unwrap();
         let url = format!("{}&{more}", weed.url_in("locked"));
-        // The bucket is made with Object Lock by whoever comes first.
-        let maker = store(&format!("{}&{LOCK}", weed.url_in("locked")), OWNER, true);
-        let probe = lifeboat::store::key::Key::new("sessions/made").unwrap();
-        Client::new(maker).unwrap().create(&probe, Bytes::new()).unwrap();
+        make_locked_bucket(weed);
         Self { sandbox, url, recipient: identity.to_recipient().to_string() }
     }
 
@@ -81,6 +78,16 @@ impl Vault {
         let out = self.sandbox.path(out);
         assert_same(&source, &root_of(&out, &source));
     }
+}
+
+/// Makes the bucket `locked`, once: the server refuses one of two that do it at the same time.
+pub fn make_locked_bucket(weed: &Weed) {
+    static MADE: std::sync::Once = std::sync::Once::new();
+    MADE.call_once(|| {
+        let maker = store(&format!("{}&{LOCK}", weed.url_in("locked")), OWNER, true);
+        let probe = lifeboat::store::key::Key::new("sessions/made").unwrap();
+        Client::new(maker).unwrap().create(&probe, Bytes::new()).unwrap();
+    });
 }
 
 /// Subjects of events in a file that a channel of type `command` fills.
@@ -135,6 +142,7 @@ fn attack(url: &str, is_locked: bool) {
 #[test]
 fn the_contract_holds_on_seaweedfs_with_versions_and_locks() {
     let Some(weed) = weed() else { return };
+    make_locked_bucket(weed);
     check_contract(|| store(&format!("{}&{LOCK}", weed.url_in("locked")), OWNER, true));
 }
 

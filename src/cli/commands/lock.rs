@@ -69,7 +69,8 @@ pub enum Command {
     /// were hidden long ago, and the markers that hide them. If packs and other objects that are written
     /// only once were overwritten, all their versions are kept, and they are listed; so are deleted
     /// runbooks, and deleted evidence younger than `lock_evidence`. It needs the right to delete versions,
-    /// which no backup host should have. `recover` cannot bring back deleted versions.
+    /// which no backup host should have, and a maintainer's key. `recover` cannot bring back deleted versions,
+    /// so nothing is deleted while something hidden may still be needed; the exit status is then 4.
     #[command(after_help = examples! {
         "lifeboat lock sweep --dry-run":
             "How much was deleted more than 30 days ago and is still stored as hidden versions?",

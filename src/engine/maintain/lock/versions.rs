@@ -22,6 +22,7 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::store::past::by_key;
+use crate::store::vault::Vault;
 use crate::store::vault::{ObjectVersion, is_locked_kind};
 use crate::sys::parallel;
 
@@ -76,10 +77,24 @@ impl HiddenObjects {
             judged
                 .is_some_and(|((keyring, _), body)| verdict(keyring, &|_| None, key, &body) == Verdict::Good)
         };
+        // What `recover` has hidden, because it was planted, is no loss.
+        let is_junk = |version: &ObjectVersion| {
+            let vault = place.client.store().vault();
+            let read = |vault: &dyn Vault| {
+                place
+                    .client
+                    .finish(vault.get_version(&version.key, &version.id, limits::SEGMENT_MAX_BYTES))
+                    .ok()
+            };
+            version.is_marker
+                || judge.zip(vault.and_then(read)).is_some_and(|((keyring, _), body)| {
+                    verdict(keyring, &|_| None, &version.key, &body) == Verdict::Bad
+                })
+        };
         for versions in by_key(&all) {
             if is_overwritten(versions) && !is_valid(&versions[0].key) {
                 struck.overwritten.insert(versions[0].key.to_string());
-            } else if is_deleted_record(versions, since) {
+            } else if is_deleted_record(versions, since) && !versions.iter().all(is_junk) {
                 struck.deleted.insert(versions[0].key.to_string());
             }
         }

@@ -93,15 +93,16 @@ impl Survey {
                 let has_removals = self.history.objects.keys().any(is_removal);
                 let opened =
                     has_removals.then(|| open(&self.history, &|key| !is_removal(key)).ok()).flatten();
-                let slot = opened.map(|repository| repository.keyring().origin().to_owned());
-                let removed = slot.and_then(|slot| Some((keys::removed_at(&self.history, &slot)?, slot)));
-                return Ok(Err(removed.map_or(Unopened::NoKey(error), |(time, slot)| Unopened::Removed {
-                    slot,
-                    before: time.minus(Duration::from_secs(1)),
-                })));
+                return Ok(Err(opened
+                    .and_then(|one| self.removal_of(&one))
+                    .unwrap_or(Unopened::NoKey(error))));
             }
             Err(error) => return Err(error),
         };
+        // The view has the spare copy of a removed slot, which opens it too.
+        if let Some(removed) = self.removal_of(&repository) {
+            return Ok(Err(removed));
+        }
         if repository.keyring().need_newest().is_err()
             && self.unremoved.contains(repository.keyring().origin())
         {
@@ -116,6 +117,12 @@ impl Survey {
         let can_judge =
             repository.keyring().role() >= Role::Maintainer && repository.keyring().need_newest().is_ok();
         Ok(if can_judge { Ok(repository) } else { Err(Unopened::TooWeak) })
+    }
+
+    fn removal_of<E>(&self, repository: &Repository) -> Option<Unopened<E>> {
+        let slot = repository.keyring().origin().to_owned();
+        let before = keys::removed_at(&self.history, &slot)?.minus(Duration::from_secs(1));
+        Some(Unopened::Removed { slot, before })
     }
 
     /// The objects with a sound version that some store hides.
