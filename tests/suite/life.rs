@@ -359,9 +359,14 @@ fn new_snapshots_are_the_newest_after_the_repository_has_moved_or_the_machine_wa
             fs::rename(world.path("then"), world.path("state")).unwrap();
         }
         fs::write(world.path("source/new"), "new").unwrap();
-        for words in [&["backup", "source"][..], &["forget", "--keep-last", "1"]] {
-            assert_eq!(world.run(&[words, &["--repo", repo]].concat()).status, Some(0));
+        let status = |words: &[&str]| world.run(&[words, &["--repo", repo]].concat()).status;
+        assert_eq!(status(&["backup", "source"]), Some(0));
+        if !has_moved {
+            // Only its next backup shows that it is no clone.
+            assert_eq!(status(&["forget", "--keep-last", "1"]), Some(3));
+            assert_eq!(status(&["backup", "source"]), Some(0));
         }
+        assert_eq!(status(&["forget", "--keep-last", "1"]), Some(0));
         let file = format!("latest:{}", world.path("source/new").display());
         assert_eq!(world.run(&["cat", &file, "--repo", repo]).stdout, "new", "moved: {has_moved}");
     }
@@ -396,7 +401,7 @@ fn a_new_machine_notices_that_all_snapshots_are_gone() {
     let run = world.run(&["check"]);
     assert!(run.status == Some(4) && run.stdout.contains("damage; nothing can be restored"), "{run:?}");
     let run = world.run(&["check", "--accept", "snapshots/"]);
-    assert!(run.status == Some(0) && run.stdout.contains("1 accepted finding remains"), "{run:?}");
+    assert!(run.status == Some(0) && run.stdout.contains("2 accepted findings remain"), "{run:?}");
 }
 
 #[test]
@@ -912,6 +917,7 @@ fn a_host_notices_a_snapshot_that_was_away_during_a_prune_and_is_back() {
     let check = world.run(&["check"]);
     assert!(check.status == Some(4) && check.stdout.contains(&all[1]), "{check:?}");
     world.run(&["backup", "source"]);
+    give_up_elsewhere(&world, &newest);
     assert_eq!(elsewhere(&world, &["prune"]).status, Some(0));
     let backup = world.run(&["backup", "source"]);
     assert!(backup.status == Some(4) && backup.stderr.contains(&all[1]), "{backup:?}");

@@ -86,6 +86,10 @@ dump = "main"
 id = "drill"
 kind = "drill"
 [[step]]
+id = "recover"
+kind = "recover"
+as_of = "2026-01-01"
+[[step]]
 id = "rescue"
 kind = "rescue"
 target = "/x"
