@@ -85,7 +85,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('undelete', 'undelete', [CompletionResultType]::ParameterValue, 'Bring forgotten snapshots back')
             [CompletionResult]::new('prune', 'prune', [CompletionResultType]::ParameterValue, 'Free space by deleting data that no snapshot needs')
             [CompletionResult]::new('repair', 'repair', [CompletionResultType]::ParameterValue, 'Repair all that can be repaired without loss, and name the next step')
-            [CompletionResult]::new('recover', 'recover', [CompletionResultType]::ParameterValue, 'Undo deletions and overwrites in a repository whose bucket keeps versions')
+            [CompletionResult]::new('recover', 'recover', [CompletionResultType]::ParameterValue, 'Undo an attack on a repository whose bucket keeps versions')
             [CompletionResult]::new('copy', 'copy', [CompletionResultType]::ParameterValue, 'Copy snapshots into another repository')
             [CompletionResult]::new('import', 'import', [CompletionResultType]::ParameterValue, 'Take over the history of restic, or a tar archive, as snapshots')
             [CompletionResult]::new('rewrite', 'rewrite', [CompletionResultType]::ParameterValue, 'Remove files from old snapshots, or change their tags')
@@ -906,6 +906,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('retire', 'retire', [CompletionResultType]::ParameterValue, 'Stop expecting backups of a host or a job; its snapshots stay')
             [CompletionResult]::new('pause', 'pause', [CompletionResultType]::ParameterValue, 'Raise no alarms for a host or a job for some time')
             [CompletionResult]::new('resume', 'resume', [CompletionResultType]::ParameterValue, 'Watch a paused or retired host or job again')
+            [CompletionResult]::new('rename', 'rename', [CompletionResultType]::ParameterValue, 'Say that a host goes on under another name')
             break
         }
         'lifeboat;host;add' {
@@ -1030,6 +1031,33 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;host;resume' {
             [CompletionResult]::new('--reason', '--reason', [CompletionResultType]::ParameterName, 'A remark, shown by `host list`')
+            [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
+            [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]')
+            [CompletionResult]::new('-i', '-i', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
+            [CompletionResult]::new('--identity', '--identity', [CompletionResultType]::ParameterName, 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]')
+            [CompletionResult]::new('--passphrase-file', '--passphrase-file', [CompletionResultType]::ParameterName, 'Read the repository''s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]')
+            [CompletionResult]::new('--passphrase-command', '--passphrase-command', [CompletionResultType]::ParameterName, 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]')
+            [CompletionResult]::new('--passphrase-fd', '--passphrase-fd', [CompletionResultType]::ParameterName, 'Read the passphrase from the first line of an open file descriptor')
+            [CompletionResult]::new('--cache-dir', '--cache-dir', [CompletionResultType]::ParameterName, 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]')
+            [CompletionResult]::new('--state-dir', '--state-dir', [CompletionResultType]::ParameterName, 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]')
+            [CompletionResult]::new('--memory-limit', '--memory-limit', [CompletionResultType]::ParameterName, 'Stay within this much memory, such as 128M')
+            [CompletionResult]::new('--limit-upload', '--limit-upload', [CompletionResultType]::ParameterName, 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit')
+            [CompletionResult]::new('--limit-download', '--limit-download', [CompletionResultType]::ParameterName, 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit')
+            [CompletionResult]::new('--connections', '--connections', [CompletionResultType]::ParameterName, 'Send at most this many requests at once to a store behind a network')
+            [CompletionResult]::new('--as-of', '--as-of', [CompletionResultType]::ParameterName, 'Show the repository as it was at this time, ignoring later deletions and changes')
+            [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colours; NO_COLOR in the environment means never')
+            [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print one JSON document on standard output, and nothing else there')
+            [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print only warnings and errors')
+            [CompletionResult]::new('--quiet', '--quiet', [CompletionResultType]::ParameterName, 'Print only warnings and errors')
+            [CompletionResult]::new('-v', '-v', [CompletionResultType]::ParameterName, 'More detail; repeat for more')
+            [CompletionResult]::new('--verbose', '--verbose', [CompletionResultType]::ParameterName, 'More detail; repeat for more')
+            [CompletionResult]::new('--no-progress', '--no-progress', [CompletionResultType]::ParameterName, 'Show no progress, even on a terminal')
+            [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
+            break
+        }
+        'lifeboat;host;rename' {
             [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]')
@@ -3585,7 +3613,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;recover' {
-            [CompletionResult]::new('--to', '--to', [CompletionResultType]::ParameterName, 'Copy the repository as it was, including key slots, to this directory or address')
+            [CompletionResult]::new('--to', '--to', [CompletionResultType]::ParameterName, 'Copy the recovered repository to this directory or address; with --as-of, nothing newer is copied')
             [CompletionResult]::new('--replica', '--replica', [CompletionResultType]::ParameterName, 'Only this replica')
             [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
@@ -3604,7 +3632,8 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('--as-of', '--as-of', [CompletionResultType]::ParameterName, 'Show the repository as it was at this time, ignoring later deletions and changes')
             [CompletionResult]::new('--color', '--color', [CompletionResultType]::ParameterName, 'When to use colours; NO_COLOR in the environment means never')
             [CompletionResult]::new('--apply', '--apply', [CompletionResultType]::ParameterName, 'Recover everything in place')
-            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'With --apply, recover removed key slots even if others exist')
+            [CompletionResult]::new('--keys', '--keys', [CompletionResultType]::ParameterName, 'With --as-of, also bring back the key slots that were removed since')
+            [CompletionResult]::new('--if-versioned', '--if-versioned', [CompletionResultType]::ParameterName, 'Do nothing, and end with 0, if no store keeps versions')
             [CompletionResult]::new('--json', '--json', [CompletionResultType]::ParameterName, 'Print one JSON document on standard output, and nothing else there')
             [CompletionResult]::new('-q', '-q', [CompletionResultType]::ParameterName, 'Print only warnings and errors')
             [CompletionResult]::new('--quiet', '--quiet', [CompletionResultType]::ParameterName, 'Print only warnings and errors')
@@ -4042,7 +4071,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             [CompletionResult]::new('-h', '-h', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('--help', '--help', [CompletionResultType]::ParameterName, 'Print help (see more with ''--help'')')
             [CompletionResult]::new('status', 'status', [CompletionResultType]::ParameterValue, 'Show how each store keeps versions and locks objects')
-            [CompletionResult]::new('extend', 'extend', [CompletionResultType]::ParameterValue, 'Renew the locks of everything that protected snapshots need')
+            [CompletionResult]::new('extend', 'extend', [CompletionResultType]::ParameterValue, 'Renew the locks of everything that must be kept')
             [CompletionResult]::new('audit', 'audit', [CompletionResultType]::ParameterValue, 'Report snapshots and objects that lose their lock soon, or have none')
             [CompletionResult]::new('sweep', 'sweep', [CompletionResultType]::ParameterValue, 'Permanently delete old hidden versions that are no longer locked')
             break
@@ -4075,7 +4104,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
             break
         }
         'lifeboat;lock;extend' {
-            [CompletionResult]::new('--window', '--window', [CompletionResultType]::ParameterName, 'Protect snapshots younger than this (default: `lock_window` of the configuration)')
+            [CompletionResult]::new('--window', '--window', [CompletionResultType]::ParameterName, 'Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)')
             [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]')
@@ -4107,7 +4136,7 @@ Register-ArgumentCompleter -Native -CommandName 'lifeboat' -ScriptBlock {
         }
         'lifeboat;lock;audit' {
             [CompletionResult]::new('--within', '--within', [CompletionResultType]::ParameterName, 'Report locks that end within this time (default: a week, but no more than a quarter of `lock_for`)')
-            [CompletionResult]::new('--window', '--window', [CompletionResultType]::ParameterName, 'Protect snapshots younger than this (default: `lock_window` of the configuration)')
+            [CompletionResult]::new('--window', '--window', [CompletionResultType]::ParameterName, 'Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)')
             [CompletionResult]::new('-r', '-r', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--repo', '--repo', [CompletionResultType]::ParameterName, 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]')
             [CompletionResult]::new('--config', '--config', [CompletionResultType]::ParameterName, 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]')

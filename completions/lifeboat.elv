@@ -82,7 +82,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand undelete 'Bring forgotten snapshots back'
             cand prune 'Free space by deleting data that no snapshot needs'
             cand repair 'Repair all that can be repaired without loss, and name the next step'
-            cand recover 'Undo deletions and overwrites in a repository whose bucket keeps versions'
+            cand recover 'Undo an attack on a repository whose bucket keeps versions'
             cand copy 'Copy snapshots into another repository'
             cand import 'Take over the history of restic, or a tar archive, as snapshots'
             cand rewrite 'Remove files from old snapshots, or change their tags'
@@ -877,6 +877,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand retire 'Stop expecting backups of a host or a job; its snapshots stay'
             cand pause 'Raise no alarms for a host or a job for some time'
             cand resume 'Watch a paused or retired host or job again'
+            cand rename 'Say that a host goes on under another name'
         }
         &'lifeboat;host;add'= {
             cand -o 'The file to write (default: NAME.join, here)'
@@ -996,6 +997,32 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;host;resume'= {
             cand --reason 'A remark, shown by `host list`'
+            cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
+            cand --config 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]'
+            cand -i 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
+            cand --identity 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]'
+            cand --passphrase-file 'Read the repository''s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]'
+            cand --passphrase-command 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]'
+            cand --passphrase-fd 'Read the passphrase from the first line of an open file descriptor'
+            cand --cache-dir 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]'
+            cand --state-dir 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]'
+            cand --memory-limit 'Stay within this much memory, such as 128M'
+            cand --limit-upload 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit'
+            cand --limit-download 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit'
+            cand --connections 'Send at most this many requests at once to a store behind a network'
+            cand --as-of 'Show the repository as it was at this time, ignoring later deletions and changes'
+            cand --color 'When to use colours; NO_COLOR in the environment means never'
+            cand --json 'Print one JSON document on standard output, and nothing else there'
+            cand -q 'Print only warnings and errors'
+            cand --quiet 'Print only warnings and errors'
+            cand -v 'More detail; repeat for more'
+            cand --verbose 'More detail; repeat for more'
+            cand --no-progress 'Show no progress, even on a terminal'
+            cand -h 'Print help (see more with ''--help'')'
+            cand --help 'Print help (see more with ''--help'')'
+        }
+        &'lifeboat;host;rename'= {
             cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]'
@@ -3471,7 +3498,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;recover'= {
-            cand --to 'Copy the repository as it was, including key slots, to this directory or address'
+            cand --to 'Copy the recovered repository to this directory or address; with --as-of, nothing newer is copied'
             cand --replica 'Only this replica'
             cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
@@ -3490,7 +3517,8 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --as-of 'Show the repository as it was at this time, ignoring later deletions and changes'
             cand --color 'When to use colours; NO_COLOR in the environment means never'
             cand --apply 'Recover everything in place'
-            cand --keys 'With --apply, recover removed key slots even if others exist'
+            cand --keys 'With --as-of, also bring back the key slots that were removed since'
+            cand --if-versioned 'Do nothing, and end with 0, if no store keeps versions'
             cand --json 'Print one JSON document on standard output, and nothing else there'
             cand -q 'Print only warnings and errors'
             cand --quiet 'Print only warnings and errors'
@@ -3914,7 +3942,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand -h 'Print help (see more with ''--help'')'
             cand --help 'Print help (see more with ''--help'')'
             cand status 'Show how each store keeps versions and locks objects'
-            cand extend 'Renew the locks of everything that protected snapshots need'
+            cand extend 'Renew the locks of everything that must be kept'
             cand audit 'Report snapshots and objects that lose their lock soon, or have none'
             cand sweep 'Permanently delete old hidden versions that are no longer locked'
         }
@@ -3945,7 +3973,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --help 'Print help (see more with ''--help'')'
         }
         &'lifeboat;lock;extend'= {
-            cand --window 'Protect snapshots younger than this (default: `lock_window` of the configuration)'
+            cand --window 'Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)'
             cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]'
@@ -3976,7 +4004,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
         }
         &'lifeboat;lock;audit'= {
             cand --within 'Report locks that end within this time (default: a week, but no more than a quarter of `lock_for`)'
-            cand --window 'Protect snapshots younger than this (default: `lock_window` of the configuration)'
+            cand --window 'Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)'
             cand -r 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --repo 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]'
             cand --config 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]'

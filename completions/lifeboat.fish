@@ -84,7 +84,7 @@ complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "protect" -d 'Prot
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "undelete" -d 'Bring forgotten snapshots back'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "prune" -d 'Free space by deleting data that no snapshot needs'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "repair" -d 'Repair all that can be repaired without loss, and name the next step'
-complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "recover" -d 'Undo deletions and overwrites in a repository whose bucket keeps versions'
+complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "recover" -d 'Undo an attack on a repository whose bucket keeps versions'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "copy" -d 'Copy snapshots into another repository'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "import" -d 'Take over the history of restic, or a tar archive, as snapshots'
 complete -c lifeboat -n "__fish_lifeboat_needs_command" -f -a "rewrite" -d 'Remove files from old snapshots, or change their tags'
@@ -720,32 +720,33 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand key; and __fish_seen_subcommand_from trust" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
 always\t'Always, also in files and pipes'
 never\t'Never'"
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l json -d 'Print one JSON document on standard output, and nothing else there'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -s q -l quiet -d 'Print only warnings and errors'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -s v -l verbose -d 'More detail; repeat for more'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -l no-progress -d 'Show no progress, even on a terminal'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -f -a "add" -d 'Give a host a writer\'s key, and write the file with which it joins'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -f -a "list" -d 'List every host and job in the repository, with its state'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -f -a "retire" -d 'Stop expecting backups of a host or a job; its snapshots stay'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -f -a "pause" -d 'Raise no alarms for a host or a job for some time'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume" -f -a "resume" -d 'Watch a paused or retired host or job again'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -f -a "add" -d 'Give a host a writer\'s key, and write the file with which it joins'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -f -a "list" -d 'List every host and job in the repository, with its state'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -f -a "retire" -d 'Stop expecting backups of a host or a job; its snapshots stay'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -f -a "pause" -d 'Raise no alarms for a host or a job for some time'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -f -a "resume" -d 'Watch a paused or retired host or job again'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and not __fish_seen_subcommand_from add list retire pause resume rename" -f -a "rename" -d 'Say that a host goes on under another name'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -s o -l output -d 'The file to write (default: NAME.join, here)' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l url -d 'The repository\'s address as the host sees it, if that differs' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from add" -l recipient -d 'The host\'s own public key, or a file with it; no key is made then' -r
@@ -863,6 +864,27 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from resume" -s h -l help -d 'Print help (see more with \'--help\')'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l passphrase-file -d 'Read the repository\'s passphrase from the first line of a file [$LIFEBOAT_PASSPHRASE_FILE]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l passphrase-command -d 'Take the passphrase from the first line a command prints [$LIFEBOAT_PASSPHRASE_COMMAND]' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l passphrase-fd -d 'Read the passphrase from the first line of an open file descriptor' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l cache-dir -d 'Keep the local index and catalogue here [$LIFEBOAT_CACHE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l state-dir -d 'Keep pinned fingerprints and journals here [$LIFEBOAT_STATE_DIR]' -r -F
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l memory-limit -d 'Stay within this much memory, such as 128M' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l limit-upload -d 'Limit uploads to the repository to this many bytes per second, such as 5M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l limit-download -d 'Limit downloads from the repository to this many bytes per second, such as 20M; 0 for no limit' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l connections -d 'Send at most this many requests at once to a store behind a network' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l as-of -d 'Show the repository as it was at this time, ignoring later deletions and changes' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l color -d 'When to use colours; NO_COLOR in the environment means never' -r -f -a "auto\t'On a terminal that supports them'
+always\t'Always, also in files and pipes'
+never\t'Never'"
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l json -d 'Print one JSON document on standard output, and nothing else there'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -s q -l quiet -d 'Print only warnings and errors'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -s v -l verbose -d 'More detail; repeat for more'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -l no-progress -d 'Show no progress, even on a terminal'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand host; and __fish_seen_subcommand_from rename" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand kit; and not __fish_seen_subcommand_from create open test" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
@@ -2892,7 +2914,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s q -l quiet 
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand repair" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l to -d 'Copy the repository as it was, including key slots, to this directory or address' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l to -d 'Copy the recovered repository to this directory or address; with --as-of, nothing newer is copied' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l replica -d 'Only this replica' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
@@ -2911,7 +2933,8 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l color -d '
 always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l apply -d 'Recover everything in place'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l keys -d 'With --apply, recover removed key slots even if others exist'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l keys -d 'With --as-of, also bring back the key slots that were removed since'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l if-versioned -d 'Do nothing, and end with 0, if no store keeps versions'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -l json -d 'Print one JSON document on standard output, and nothing else there'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s q -l quiet -d 'Print only warnings and errors'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand recover" -s v -l verbose -d 'More detail; repeat for more'
@@ -3258,7 +3281,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "status" -d 'Show how each store keeps versions and locks objects'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "extend" -d 'Renew the locks of everything that protected snapshots need'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "extend" -d 'Renew the locks of everything that must be kept'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "audit" -d 'Report snapshots and objects that lose their lock soon, or have none'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and not __fish_seen_subcommand_from status extend audit sweep" -f -a "sweep" -d 'Permanently delete old hidden versions that are no longer locked'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
@@ -3282,7 +3305,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s v -l verbose -d 'More detail; repeat for more'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from status" -s h -l help -d 'Print help (see more with \'--help\')'
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l window -d 'Protect snapshots younger than this (default: `lock_window` of the configuration)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l window -d 'Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
@@ -3307,7 +3330,7 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -l no-progress -d 'Show no progress, even on a terminal'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from extend" -s h -l help -d 'Print help (see more with \'--help\')'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l within -d 'Report locks that end within this time (default: a week, but no more than a quarter of `lock_for`)' -r
-complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l window -d 'Protect snapshots younger than this (default: `lock_window` of the configuration)' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l window -d 'Keep snapshots locked that are younger than this (default: `lock_window` of the configuration)' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s r -l repo -d 'The repository: a directory, an s3://, sftp:// or ssh:// address, or a name from the configuration [$LIFEBOAT_REPO]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -l config -d 'Read this configuration file instead of the usual one [$LIFEBOAT_CONFIG]' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand lock; and __fish_seen_subcommand_from audit" -s i -l identity -d 'Open the repository with an age identity file or an ssh key [$LIFEBOAT_IDENTITY_FILE]' -r -F
