@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::LazyLock;
+use std::time::{Duration, SystemTime};
 
 use lifeboat::store::kind::{Locking, ObjectKind};
 use serde_json::Value;
@@ -291,6 +292,10 @@ fn in_a_copy(kind: ObjectKind, harm: Harm) {
         Harm::Damage | Harm::Plant => drop(objects.insert(key.clone(), JUNK.to_vec())),
     }
     site.fill("one", &objects);
+    // A gap in a log that has only just arrived may still close.
+    for path in files_below(&site.sandbox.path("one/wal")) {
+        fs::File::open(path).unwrap().set_modified(SystemTime::now() - Duration::from_secs(3600)).unwrap();
+    }
     if harm == Harm::Hide {
         fs::create_dir_all(site.sandbox.path("one").join(&key).parent().unwrap()).unwrap();
         std::os::unix::fs::symlink(

@@ -232,6 +232,9 @@ impl Set {
         let traits = key.kind().traits();
         let is_voted = traits.locking == Locking::Never || !traits.is_contested && member.queue.contains(key);
         let Some(right) = self.right_one(key, &copies, is_voted, vouching).await else {
+            if let Some(chosen) = self.right_one(key, &copies, member.queue.contains(key), vouching).await {
+                return self.follow_vote(at, key, copies[at].as_ref(), chosen).await;
+            }
             let why = format!("the copies differ, and none was changed{DEEP_ADVICE}");
             return Err(self.too_few(key, "copy", why));
         };
@@ -243,6 +246,24 @@ impl Set {
         }
         let bytes = right.len() as u64;
         self.replace(at, key, right).await.map(|replaced| (if replaced { bytes } else { 0 }, true))
+    }
+
+    /// Gives replica `at` the body that won a vote, unless it holds another, which may be the last sound one.
+    async fn follow_vote(
+        &self,
+        at: usize,
+        key: &Key,
+        held: Option<&Bytes>,
+        chosen: Bytes,
+    ) -> Result<(u64, bool), StoreError> {
+        let (member, bytes) = (&self.members[at], chosen.len() as u64);
+        if held.is_none() {
+            return member.write(key, chosen, false).await.map(|()| (bytes, true));
+        }
+        if held != Some(&chosen) {
+            self.note(format!("replica {} keeps its different {key}{DEEP_ADVICE}", member.spec.name));
+        }
+        Ok((0, true))
     }
 
     /// Whether the only reachable copy of `key` agrees with its spare copy; false if there is no spare. Fails
