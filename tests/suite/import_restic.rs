@@ -255,6 +255,16 @@ fn relative_paths_lie_where_they_were_and_an_import_never_stands_for_a_backup() 
 }
 
 #[test]
+fn data_without_any_snapshot_is_no_empty_history() {
+    let Some(both) = Both::new("2") else { return };
+    fs::create_dir_all(both.source()).unwrap();
+    both.back_up(1);
+    fs::rename(both.world.path("old/snapshots"), both.world.path("away")).unwrap();
+    let run = finish(both.import_command(&[]));
+    assert!(run.status == Some(4) && run.stderr.contains("snapshots/ is empty or missing"), "{run:?}");
+}
+
+#[test]
 fn restics_variables_name_repository_and_password_and_wrong_ones_are_told_apart() {
     let Some(both) = Both::new("2") else { return };
     let world = &both.world;

@@ -50,6 +50,10 @@ impl Listing {
     /// Call this before the index is read, so that the index has everything that the snapshots need.
     pub fn read(files: &Files) -> Result<Self, ImportError> {
         let ids = files.list("snapshots/")?;
+        if ids.is_empty() && !files.list("index/")?.is_empty() {
+            let what = "it has data, but snapshots/ is empty or missing".into();
+            return Err(ImportError::Damaged { location: files.location(), what });
+        }
         let read = parallel::try_map(files.at_once(), &ids, |id| {
             files.read::<Raw>(&format!("snapshots/{id}"), Some(id))
         })?;
