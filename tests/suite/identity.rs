@@ -273,6 +273,13 @@ fn a_quarter_of_the_files_that_turn_into_noise_behind_their_sizes_and_times_mark
     }
     assert!(site.ends(0, "backup files").stderr.contains("5 of 20 files have other contents"));
     assert!(site.ends(0, "snapshots --json").stdout.contains("\"suspicion\":\"disguised\""));
+    (0..2).for_each(|_| drop(site.ends(0, "backup files")));
+    assert!(site.ends(0, "forget --keep-last 1 --prune").stdout.contains("before a mass change"));
+    site.ends(0, "forget --keep-last 1 --prune");
+    let oldest = site.ends(0, &format!("cat latest~2:{}", path(0).display()));
+    assert_eq!(oldest.stdout, "a line of text\n".repeat(200));
+    site.ends(0, "forget --keep-last 1 --force");
+    assert!(!site.ends(0, "snapshots --json").stdout.contains("disguised"));
 }
 
 #[test]

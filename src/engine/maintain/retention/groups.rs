@@ -21,6 +21,11 @@ use crate::repo::snapshot::{Origin, Snapshot};
 use crate::repo::validity::visible::Visibility;
 use crate::repo::wal::window;
 
+/// Time for somebody to look at a mass change.
+const MASS_CHANGE_KEPT: Duration = Duration::from_secs(30 * 86_400);
+/// Without it, the next run would not know of the change.
+const MARKED: &str = "it shows a mass change; stays with the one before it";
+
 /// The snapshots of one group, oldest first.
 #[derive(Clone, Debug, Default)]
 pub struct Group {
@@ -74,6 +79,16 @@ fn outdated(snapshots: &[Snapshot], repository: RepositoryId) -> HashMap<Snapsho
     let better = |one: &Snapshot| Some((one.id, best.get(&one.original(repository))?.id));
     let copies = snapshots.iter().filter_map(better).filter(|(old, new)| old != new);
     copies.chain(snapshots.iter().filter_map(|new| Some((new.replaces?, new.id)))).collect()
+}
+
+/// The last snapshot before each recent mass change: it may be the only one that an intruder has not encrypted.
+fn before_mass_changes(snapshots: &[&Snapshot], now: Timestamp) -> Vec<(SnapshotId, &'static str)> {
+    const WHY: &str = "the last before a mass change; stays for 30 days, or until --force";
+    let is_marked = |one: &Snapshot| one.statistics.suspicion.is_some();
+    let is_onset = |pair: &&[&Snapshot]| {
+        is_marked(pair[1]) && !is_marked(pair[0]) && pair[1].finished.plus(MASS_CHANGE_KEPT) > now
+    };
+    snapshots.windows(2).filter(is_onset).flat_map(|pair| [(pair[0].id, WHY), (pair[1].id, MARKED)]).collect()
 }
 
 impl Group {
@@ -130,8 +145,9 @@ impl Group {
                 *verdict = Verdict { is_forgotten: false, why: objection.to_owned(), id: verdict.id };
             }
         }
-        for (id, why) in machines::spared(&self.current(), now).into_iter().filter(|_| !policy.heeds_no_loss)
-        {
+        let current = self.current();
+        let spared = machines::spared(&current, now).into_iter().chain(before_mass_changes(&current, now));
+        for (id, why) in spared.filter(|_| !policy.heeds_no_loss) {
             for verdict in verdicts.iter_mut().filter(|verdict| verdict.id == id && verdict.is_forgotten) {
                 *verdict = Verdict { id, is_forgotten: false, why: why.into() };
             }
