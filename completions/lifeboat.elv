@@ -4048,6 +4048,7 @@ set edit:completion:arg-completer[lifeboat] = {|@words|
             cand --connections 'Send at most this many requests at once to a store behind a network'
             cand --as-of 'Show the repository as it was at this time, ignoring later deletions and changes'
             cand --color 'When to use colours; NO_COLOR in the environment means never'
+            cand --earlier-repositories 'Also destroy what is left of repositories that were in this place before'
             cand -n 'Show what would be deleted, and delete nothing'
             cand --dry-run 'Show what would be deleted, and delete nothing'
             cand --json 'Print one JSON document on standard output, and nothing else there'

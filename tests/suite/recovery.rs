@@ -175,6 +175,53 @@ fn an_owner_whom_a_thief_has_locked_out_is_told_the_way_back_in() {
 }
 
 #[test]
+fn a_rescue_takes_the_original_of_what_a_thief_has_rewritten_and_a_silenced_host_is_named() {
+    let locked = Locked::new();
+    locked.fake.bucket(|bucket| bucket.now = chrono::Utc::now().timestamp() - 60);
+    locked.back_up("precious");
+    std::thread::sleep(std::time::Duration::from_millis(1100));
+    let clean = chrono::Utc::now().format("%FT%TZ");
+    locked.fake.pass(120);
+    let listed: Value = serde_json::from_str(&locked.ends(0, "snapshots --json").stdout).unwrap();
+    let host = listed["snapshots"][0]["host"].as_str().unwrap();
+    ["rewrite --all --exclude text", "prune"].iter().for_each(|line| drop(locked.ends(0, line)));
+    let warned = locked.ends(0, &format!("rescue --before {clean} --target less")).stderr;
+    assert!(warned.contains("is a rewritten version from"), "{warned}");
+    locked.ends(0, &format!("host retire {host}"));
+    let resume = format!("host resume {host}");
+    assert!(locked.ends(0, "recover --apply").stderr.contains(&resume));
+    locked.ends(0, &resume);
+    locked.ends(0, &format!("rescue --before {clean} --target back"));
+    locked.assert_is_back("back");
+}
+
+#[test]
+fn a_displaced_repository_is_swept_only_on_request_and_then_not_called_back() {
+    let locked = Locked::new();
+    locked.back_up("precious");
+    locked.keys("").iter().for_each(|key| locked.fake.bucket(|bucket| bucket.delete(key)));
+    locked.fake.pass(40 * 86_400);
+    let elsewhere = |line: &str| {
+        let mut command = locked.command(line);
+        command.env("LIFEBOAT_STATE_DIR", locked.site.path("other"));
+        finish(command)
+    };
+    let recipient = locked.identity("thief");
+    assert_eq!(elsewhere(&format!("init --repo ./new --recipient {recipient}")).status, Some(0));
+    for (key, body) in crate::kinds::objects_below(&locked.site.path("new")) {
+        locked.fake.put_behind(&format!("pre/fix/{key}"), &body);
+    }
+    let refused = elsewhere("lock sweep --older-than 0s --identity thief");
+    assert!(refused.status == Some(4) && refused.stderr.contains("--earlier-repositories"), "{refused:?}");
+    for key in ["pre/fix/config", "pre/fix/keys/config.spare"] {
+        let body = fs::read(locked.site.path("new").join(key.strip_prefix("pre/fix/").unwrap())).unwrap();
+        locked.fake.bucket(|bucket| bucket.objects.remove(key));
+        locked.fake.put_behind(key, &body);
+    }
+    assert!(locked.ends(4, "recover --apply").stderr.contains("holds another repository"));
+}
+
+#[test]
 fn no_second_rotation_takes_the_place_of_one_that_a_thief_has_hidden() {
     let locked = Locked::new();
     locked.ends(0, "key rotate");

@@ -70,7 +70,7 @@ pub enum Command {
     /// only once were overwritten, all their versions are kept, and they are listed; so are deleted
     /// runbooks, and deleted evidence younger than `lock_evidence`. It needs the right to delete versions,
     /// which no backup host should have, and a maintainer's key. `recover` cannot bring back deleted versions,
-    /// so nothing is deleted while something hidden may still be needed; the exit status is then 4.
+    /// so nothing is deleted while hidden data may still be needed; the exit status is then 4.
     #[command(after_help = examples! {
         "lifeboat lock sweep --dry-run":
             "How much was deleted more than 30 days ago and is still stored as hidden versions?",
@@ -120,6 +120,10 @@ pub struct SweepArgs {
     /// Keep versions that were hidden more recently than this
     #[arg(long, value_name = "DURATION", value_parser = parse_duration, default_value = "30d")]
     pub older_than: Duration,
+
+    /// Also destroy what is left of repositories that were in this place before
+    #[arg(long)]
+    pub earlier_repositories: bool,
 
     /// Show what would be deleted, and delete nothing
     #[arg(long, short = 'n')]

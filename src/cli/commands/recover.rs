@@ -17,6 +17,9 @@ use crate::maintain::recover::plan::Plan;
 use crate::maintain::recover::proof::Proof;
 use crate::maintain::recover::survey::{Opener as _, Survey, Unopened};
 use crate::maintain::recover::{RecoverError, Request};
+use crate::repo::hosts::members::Notes;
+use crate::repo::hosts::notes::{self, Deed};
+use crate::repo::open::Repository;
 use crate::repo::open::stores::{Expect, connect};
 use crate::store::client::Client;
 use crate::store::past::at;
@@ -263,6 +266,9 @@ fn finish(
             .output
             .warning(&format!("key slot {slot} has missed a rotation; replace it with `lifeboat key add`"));
     }
+    if !plan.is_empty() || context.global.as_of.is_some() {
+        warn_of_silenced(context, plan, &repository)?;
+    }
     let indexed = repository.load_index()?;
     let proof = Proof::of(plan, &indexed, SystemClock.now(), working)?;
     if proof.report.known != *indexed.damage() {
@@ -270,6 +276,23 @@ fn finish(
     }
     let is_thin = proof.report.findings.iter().any(|one| one.code.ends_with("-thin"));
     Ok(Ending::Proven { is_behind: is_thin || !client.away().is_empty(), proof: Box::new(proof) })
+}
+
+/// A retirement or a pause destroys nothing, so it stays. But a thief's would keep the alarms silent.
+fn warn_of_silenced(context: &Context, plan: &Plan, repository: &Repository) -> Result<(), Failure> {
+    let all = Notes::read(repository)?.valid;
+    for note in notes::current(&all, &Default::default()).0 {
+        let is_since = |time| plan.history.created(&note.key).is_none_or(|stored| stored > time);
+        let is_silent =
+            note.body.mark().is_some_and(|mark| mark.deed != Deed::Resume && mark.renamed_to.is_none());
+        if is_silent && context.global.as_of.is_none_or(is_since) {
+            let host = escape::text(&note.host);
+            context.output.warning(&format!(
+                "{host} was retired or paused, and raises no alarms; if a thief did that: lifeboat host resume {host}"
+            ));
+        }
+    }
+    Ok(())
 }
 
 fn warn_of_key(context: &Context, why: Unopened<Failure>) {
@@ -287,6 +310,10 @@ fn warn_of_key(context: &Context, why: Unopened<Failure>) {
 impl From<RecoverError> for Failure {
     fn from(error: RecoverError) -> Self {
         let failure = Failure::of(error.kind(), &error);
+        if matches!(error, RecoverError::Displaced { .. }) {
+            return failure
+                .hint("restore from a copy; if the new repository is yours, see `lifeboat key trust`");
+        }
         let RecoverError::Several { found, .. } = &error else { return failure };
         let line = |(fingerprint, time): &(String, Timestamp)| {
             format!("\n    {}   # {fingerprint}", show::command(&["--as-of", &format::rfc3339(*time)]))

@@ -81,6 +81,10 @@ fn sweep_all(
         Request { pinned: Some(repository.config().fingerprint().to_string()), ..Request::default() };
     let (survey, _) = Survey::take(History::read(places, None)?, &request, &stranger, &working)?;
     let opened = survey.opened.as_ref().ok_or_else(|| refusal("a rotation of the keys is hidden"))?;
+    if let Some(earlier) = sweep::displaced(&survey, opened)?.filter(|_| !args.earlier_repositories) {
+        return Err(refusal(&format!("another repository was here before, with fingerprint {earlier}"))
+            .hint("`lifeboat recover` can bring it back; if it is not needed, add --earlier-repositories"));
+    }
     let plans = sweep::plan((&survey, opened), ages, SystemClock.now(), &working)?;
     if let Some(key) = plans.iter().flat_map(SweepPlan::lost).next() {
         return Err(refusal(&format!("{key} was deleted or overwritten, and may be needed")));

@@ -15,6 +15,7 @@ use crate::cli::exit::Failure;
 use crate::cli::missing_jobs::{Missing, is_named, missing};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::choose::describe;
 use crate::repo::snapshot::choose::{Skipped, misdating, series};
 use crate::repo::snapshot::choose::{SnapshotList, host_of};
 use crate::repo::snapshot::twins;
@@ -26,6 +27,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
 use crate::sys::terminal;
 use crate::text::escape;
+use crate::text::format;
 
 /// The scope and target of a rescue, from the arguments or the prompts.
 pub struct Asked {
@@ -138,7 +140,7 @@ pub fn ask(
 struct Doubt {
     snapshot: Snapshot,
     text: String,
-    /// True if an earlier snapshot of the job takes its place.
+    /// True if the job has a snapshot from before that time.
     has_earlier: bool,
 }
 
@@ -157,7 +159,16 @@ fn leave_later(snapshot_list: &mut SnapshotList, time: Timestamp) -> Vec<Doubt> 
         text: misdating(one, dates.complete(one), hosts.contains(&one.host)),
         has_earlier: jobs.contains(&job),
     };
-    let doubts = newest.into_iter().filter(|(_, one)| !is_proven(one)).map(doubt).collect();
+    let rewritten = |one: &&Snapshot| {
+        let at = dates.rewritten(one).filter(|at| *at > time && is_proven(one))?;
+        let (what, at) = (describe(one), format::timestamp(at));
+        let text = format!(
+            "{what}, is a rewritten version from {at}; `lifeboat recover` shows if its original can come back"
+        );
+        Some(Doubt { snapshot: (*one).clone(), text, has_earlier: true })
+    };
+    let mut doubts: Vec<Doubt> = newest.values().filter_map(rewritten).collect();
+    doubts.extend(newest.into_iter().filter(|(_, one)| !is_proven(one)).map(doubt));
     snapshots.retain(|one| is_proven(one) || !hosts.contains(&one.host));
     twins::distinguish(snapshots.iter_mut());
     doubts

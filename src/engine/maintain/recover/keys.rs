@@ -78,8 +78,8 @@ struct Tenant {
     last: Timestamp,
 }
 
-/// The config of the repository that is meant; `None` if no version of any is left.
-fn config_of(history: &History, request: &Request) -> Result<Option<Config>, RecoverError> {
+/// Oldest first.
+fn tenants(history: &History) -> Result<Vec<Tenant>, RecoverError> {
     let mut tenants: Vec<Tenant> = Vec::new();
     for stack in history.stacks().filter(|stack| stack.key().kind() == ObjectKind::Config) {
         for at in stack.distinct() {
@@ -94,9 +94,29 @@ fn config_of(history: &History, request: &Request) -> Result<Option<Config>, Rec
         }
     }
     tenants.sort_by_key(|one| one.first);
+    Ok(tenants)
+}
+
+/// The fingerprint of a repository that was in the store before that of `config` took its place.
+pub(super) fn predecessor(history: &History, config: &Config) -> Result<Option<String>, RecoverError> {
+    let tenants = tenants(history)?;
+    let (own, others): (Vec<_>, Vec<_>) =
+        tenants.iter().partition(|one| one.config.fingerprint() == config.fingerprint());
+    let is_earlier = |other: &&Tenant| own.iter().all(|own| other.first <= own.first);
+    Ok(others.into_iter().find(is_earlier).map(|other| other.config.fingerprint().to_string()))
+}
+
+/// The config of the repository that is meant; `None` if no version of any is left.
+fn config_of(history: &History, request: &Request) -> Result<Option<Config>, RecoverError> {
+    let tenants = tenants(history)?;
     let is_pinned = |one: &&Tenant| {
         request.pinned.as_ref().is_some_and(|pin| one.config.fingerprint().check_pinned(pin, "").is_ok())
     };
+    if let Some(pinned) = request.pinned.clone().filter(|_| !tenants.is_empty())
+        && !tenants.iter().any(|one| is_pinned(&one))
+    {
+        return Err(RecoverError::Displaced { location: history.places[0].client.location(), pinned });
+    }
     let then = request.as_of.and_then(|time| tenants.iter().rfind(|one| one.first <= time));
     match (tenants.iter().find(is_pinned).or(then), &tenants[..]) {
         (Some(one), _) | (None, [one]) => Ok(Some(one.config.clone())),

@@ -61,6 +61,8 @@ pub enum RecoverError {
     /// Each with its fingerprint and the last time at which its config was the current one, oldest first.
     #[error("{location} has held {} different repositories", .found.len())]
     Several { location: String, found: Vec<(String, Timestamp)> },
+    #[error("{location} holds another repository, and no version of the config of {pinned} is left")]
+    Displaced { location: String, pinned: String },
 }
 
 impl RecoverError {
@@ -75,6 +77,7 @@ impl RecoverError {
             RecoverError::Collect(error) => error.kind(),
             RecoverError::Check(error) => error.kind(),
             RecoverError::Several { .. } => ErrorKind::Usage,
+            RecoverError::Displaced { .. } => ErrorKind::Damage,
         }
     }
 }

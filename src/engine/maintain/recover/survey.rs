@@ -52,6 +52,9 @@ pub struct Survey {
     merged: HashSet<SegmentName>,
 }
 
+/// A survey, and why no key has opened its view, if none has.
+pub type Taken<E> = (Survey, Option<Unopened<E>>);
+
 /// The verdicts on the objects that any store hides.
 #[derive(Debug)]
 pub(super) struct Verdicts {
@@ -68,7 +71,7 @@ impl Survey {
         request: &Request,
         opener: &O,
         context: &Context<'_>,
-    ) -> Result<(Self, Option<Unopened<O::Error>>), O::Error> {
+    ) -> Result<Taken<O::Error>, O::Error> {
         context.monitor.event(Event::Stage("verifying versions"));
         let unremoved = keys::choose(&mut history, request, context)?;
         let mut survey = Self { history, unremoved, opened: None, merged: HashSet::new() };

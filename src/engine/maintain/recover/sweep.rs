@@ -12,6 +12,7 @@ use crate::maintain::lock::extend::{ObjectFailure, failure};
 use crate::maintain::lock::{Context, Place, for_all};
 use crate::maintain::recover::RecoverError;
 use crate::maintain::recover::history::{Change, Stack};
+use crate::maintain::recover::keys;
 use crate::maintain::recover::survey::Survey;
 use crate::repo::census::clearance::Clearance;
 use crate::repo::census::kept::Need;
@@ -65,6 +66,12 @@ pub struct Ages {
     pub hidden: Duration,
     /// Since evidence was written.
     pub evidence: Duration,
+}
+
+/// The fingerprint of a repository that `opened` has displaced. Its versions look like garbage, but an intruder
+/// may have made the change.
+pub fn displaced(survey: &Survey, opened: &Repository) -> Result<Option<String>, RecoverError> {
+    keys::predecessor(&survey.history, opened.config())
 }
 
 /// One plan for each store of `survey`, whose view is `opened`.

@@ -5,7 +5,8 @@
 //! claims to be newer than the config in the same store. For the others there is what has come before them: the
 //! repository itself, the epoch record that they used, and their parent.
 //!
-//! An import has the date of its source. A copy carries the evidence that was found for its original.
+//! An import has the date of its source. A copy carries the evidence that was found for its original. So does
+//! a rewritten snapshot, unless the one that it replaces is there to speak for that time.
 
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
@@ -54,6 +55,7 @@ pub enum Witness {
     Epoch,
     Parent,
     Original,
+    Rewrite,
 }
 
 /// The earliest time at which a snapshot can have been complete.
@@ -72,6 +74,7 @@ impl Made {
             Witness::Epoch => "it follows a record of the repository from",
             Witness::Parent => "it follows a snapshot that was finished at",
             Witness::Original => "its original was stored at",
+            Witness::Rewrite => "it is a rewritten version, which the store received at",
         };
         format!("{what} {}", format::timestamp(self.time))
     }
@@ -126,6 +129,10 @@ impl Dates {
         let own = Made { time: snapshot.finished, witness: Witness::Itself };
         let later =
             |one: Made, other: Option<Made>| other.filter(|other| other.time > one.time).unwrap_or(one);
+        let has_original = snapshot.replaces.is_some_and(|id| self.finished.contains_key(&id));
+        if let Some(time) = self.rewritten(snapshot).filter(|_| has_original) {
+            return later(own, Some(Made { time, witness: Witness::Rewrite }));
+        }
         if snapshot.believed_import().is_some() || snapshot.is_remade() {
             return later(
                 own,
@@ -150,10 +157,18 @@ impl Dates {
         later(later(own, epoch.map(capped)), parent.map(capped))
     }
 
+    /// When the store received `snapshot`, if files were removed from it by `rewrite`.
+    pub fn rewritten(&self, snapshot: &Snapshot) -> Option<Timestamp> {
+        snapshot.replaces.and(self.stored.get(&snapshot.id)).map(|(time, _)| time.minus(ROUNDING))
+    }
+
     /// The evidence against `snapshot` having begun by `time`, if there is any.
     pub fn begun_after(&self, snapshot: &Snapshot, time: Timestamp) -> Option<Made> {
         let complete = self.complete(snapshot);
         let began = snapshot.dating.began.unwrap_or(snapshot.time);
+        if complete.witness == Witness::Rewrite {
+            return (complete.time > time).then_some(complete);
+        }
         let error = complete.time.minus(SKEW).seconds.saturating_sub(snapshot.finished.seconds).max(0);
         (began.plus(Duration::from_secs(error.unsigned_abs())) > time).then_some(complete)
     }

@@ -24,7 +24,7 @@ pub struct Stored {
 #[derive(Debug)]
 pub struct Bucket {
     /// Versions by key, the oldest first.
-    objects: BTreeMap<String, Vec<Stored>>,
+    pub objects: BTreeMap<String, Vec<Stored>>,
     /// Seconds since 1970.
     pub now: i64,
     pub is_versioned: bool,
