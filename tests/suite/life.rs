@@ -906,6 +906,30 @@ fn a_host_is_not_alarmed_when_its_unreadable_snapshot_was_forgotten_and_pruned()
 }
 
 #[test]
+fn a_protection_that_is_gone_stops_prune_and_one_that_was_released_does_not() {
+    let world = World::new();
+    let all: Vec<String> = (1..=4).map(|number| back_up(&world, number)).collect();
+    let status = |words: &[&str]| world.run(words).status;
+    let rename = |from, to| fs::rename(world.path(from), world.path(to)).unwrap();
+    assert_eq!(status(&["protect", &all[0]]), Some(0));
+    rename("repo/decisions", "away");
+    let check = world.run(&["check"]);
+    assert!(check.status == Some(4) && check.stdout.contains("its protection is gone"), "{check:?}");
+    assert_eq!(status(&["prune"]), Some(4));
+    rename("away", "repo/decisions");
+    assert_eq!(status(&["forget", &all[1], "--prune"]), Some(0));
+    fs::remove_dir_all(world.path("state")).unwrap();
+    fs::remove_dir_all(world.path("repo/decisions")).unwrap();
+    assert_eq!(status(&["forget", "--keep-last", "1", "--prune"]), Some(4));
+    assert_eq!(status(&["protect", &all[0]]), Some(0));
+    assert_eq!(status(&["check"]), Some(0));
+    for words in [&["protect", "--release", &all[0]][..], &["prune"], &["prune"]] {
+        assert_eq!(elsewhere(&world, words).status, Some(0));
+    }
+    assert_eq!(status(&["check"]), Some(0));
+}
+
+#[test]
 fn a_host_notices_a_snapshot_that_was_away_during_a_prune_and_is_back() {
     let world = World::new();
     let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();

@@ -22,6 +22,7 @@ use crate::cli::settings::model::JobSettings;
 use crate::cli::settings::retention::RetentionSettings;
 use crate::cli::values::{parse_duration, parse_host};
 use crate::cli::{health, opening, replicas};
+use crate::repo::census::protections;
 use crate::repo::open::Repository;
 use crate::repo::validity::forget::decide;
 use crate::repo::validity::visible::Visibility;
@@ -157,7 +158,8 @@ fn forget(
     let (client, keyring) = (repository.client(), repository.keyring());
     let now = SystemClock.now();
     let visibility = Visibility::read(client, keyring)?;
-    let protected: HashSet<_> = visibility.decisions.protected(now).into_keys().collect();
+    let mut protected: HashSet<_> = visibility.decisions.protected(now).into_keys().collect();
+    protected.extend(protections::missing(&repository, &visibility));
     let Plan { groups, skipped, others } = plan(args, wanted, &repository, &protected, now, context)?;
     let forgotten: Vec<_> = groups.iter().flat_map(GroupPlan::forgotten).collect();
     if args.acts() && !forgotten.is_empty() {

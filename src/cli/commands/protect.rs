@@ -11,6 +11,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure};
 use crate::cli::values::{parse_end, parse_snapshot};
 use crate::cli::{opening, replicas};
+use crate::repo::census::protections;
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::validity::forget::{DecisionKind, Decisions, New, decide};
 use crate::sys::clock::SystemClock;
@@ -61,6 +62,9 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
         New::protect(&snapshots, args.until)
     };
     decide(client, keyring, new, SystemClock.now())?;
+    if !args.release {
+        protections::remember(&repository, &snapshots);
+    }
     let longer = match args.until {
         Some(until) => Decisions::read(client, keyring)?.protected(until),
         None => Default::default(),

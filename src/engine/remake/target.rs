@@ -11,6 +11,7 @@ use crate::base::time::Timestamp;
 use crate::index::segment::SegmentRows;
 use crate::remake::Context;
 use crate::remake::error::RemakeError;
+use crate::repo::census::protections;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
@@ -131,6 +132,7 @@ impl<'a> Target<'a> {
     pub fn protect(&self, snapshot: SnapshotId, until: Option<Timestamp>) -> Result<(), RemakeError> {
         let new = New::protect(&[snapshot], until);
         decide(self.repository.client(), self.repository.keyring(), new, self.context.clock.now())?;
+        protections::remember(&self.repository, &[snapshot]);
         Ok(())
     }
 

@@ -60,8 +60,12 @@ pub fn check_snapshots(
 }
 
 fn report_loss(trace: &Trace, findings: &mut Findings) {
-    let name = if let Trace::Expected { id } = trace { id.to_string() } else { trace.object() };
-    let finding = findings.damage(trace.code(), trace.object(), trace.what(), Remedy::accept(name));
+    let remedy = match trace {
+        Trace::Expected { id } => Remedy::accept(id.to_string()),
+        Trace::Protection { id } => Remedy::Release { snapshot: *id },
+        _ => Remedy::accept(trace.object()),
+    };
+    let finding = findings.damage(trace.code(), trace.object(), trace.what(), remedy);
     findings.concerns(finding, trace.parts());
     findings.notes(finding, trace.witnesses());
     match trace {
@@ -73,6 +77,11 @@ fn report_loss(trace: &Trace, findings: &mut Findings) {
                 .successors
                 .extend(followers.iter().map(|next| (trace.object(), snapshot_key(host, next))));
             findings.loses_snapshot(finding, &id.to_string());
+        }
+        Trace::Protection { id } => {
+            let text =
+                format!("the snapshot is not harmed; `lifeboat protect {}` protects it again", id.short());
+            findings.explain(finding, text);
         }
         Trace::Gap { grown, .. } if grown.is_empty() => {
             findings.explain(finding, "the missing snapshot cannot be restored; the others can");

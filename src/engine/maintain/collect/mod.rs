@@ -399,6 +399,7 @@ impl<'a> Run<'a> {
             return Ok(true);
         }
         let (ledger, heads) = live.census.next_lists(&live.clearance);
+        let protected = live.census.protected();
         self.listed = live.census.into_listed();
         let accepted: Vec<[u8; 16]> = ledger.into_iter().map(|id| id.0).collect();
         let doomed = doomed.into_iter().map(|name| name.0).collect();
@@ -407,7 +408,11 @@ impl<'a> Run<'a> {
             || heads.write(client, newest.next),
             || client.beside(|| write(accepted.clone()), || write(doomed)),
         );
-        self.write(&Epoch { heads: Some(heads?), ..self.successor(newest).doom(doomed?, ledger?) })?;
+        self.write(&Epoch {
+            heads: Some(heads?),
+            protected,
+            ..self.successor(newest).doom(doomed?, ledger?)
+        })?;
         Ok(true)
     }
 

@@ -34,15 +34,17 @@ impl ChosenSnapshots {
             let what = entry.snapshot.as_ref().err()?.to_string();
             Some(Damaged { id: entry.id, host: entry.host.clone(), what })
         });
-        let lost = census.open_losses().map(|loss| {
+        let lost = census.open_losses().filter_map(|loss| {
             let (host, id) = match &loss.trace {
+                // Its snapshot is whole, and stays locked.
+                Trace::Protection { .. } => return None,
                 Trace::Expected { id } => (String::new(), *id),
                 Trace::Gap { host, next: id, .. }
                 | Trace::Head { host, id, .. }
                 | Trace::Finished { host, id }
                 | Trace::Returned { host, id } => (host.clone(), *id),
             };
-            Damaged { id, host, what: loss.trace.what() }
+            Some(Damaged { id, host, what: loss.trace.what() })
         });
         Self { snapshots: kept.to_lock(young), damaged: unreadable.chain(lost).collect() }
     }

@@ -45,6 +45,8 @@ pub struct Kept {
     records: BTreeMap<String, Need>,
     /// The snapshots whose decisions still matter.
     decided: HashSet<SnapshotId>,
+    /// Those whose protection is lost.
+    unprotected: Vec<SnapshotId>,
 }
 
 impl Kept {
@@ -78,7 +80,16 @@ impl Kept {
             }
             records.insert(key, need);
         }
-        Self { shown, returnable, visibility, clearance, now, records, decided }
+        Self {
+            shown,
+            returnable,
+            visibility,
+            clearance,
+            now,
+            records,
+            decided,
+            unprotected: census.unprotected().collect(),
+        }
     }
 
     /// What will be kept once the snapshots `forgotten` are, and a collection has ended.
@@ -143,6 +154,7 @@ impl Kept {
         twins::distinguish(all.iter_mut());
         let mut chosen: HashSet<SnapshotId> =
             self.visibility.decisions.protected(self.now).into_keys().collect();
+        chosen.extend(&self.unprotected);
         chosen.extend(window::starts(&all, self.now));
         let mut jobs: BTreeMap<String, Vec<&Snapshot>> = BTreeMap::new();
         all.iter().for_each(|one| jobs.entry(series(one)).or_default().push(one));

@@ -39,6 +39,8 @@ pub enum Trace {
     Finished { host: String, id: SnapshotId },
     /// Its record is back, but was missing during a collection, which has not kept its data.
     Returned { host: String, id: SnapshotId },
+    /// The snapshot is still there, but the decision that has protected it is not.
+    Protection { id: SnapshotId },
 }
 
 impl Loss {
@@ -59,13 +61,14 @@ impl Trace {
             Trace::Head { .. } => HEAD,
             Trace::Finished { .. } => "snapshot-unlisted",
             Trace::Returned { .. } => "snapshot-returned",
+            Trace::Protection { .. } => "protection-missing",
         }
     }
 
     /// The name by which it is reported and accepted.
     pub fn object(&self) -> String {
         match self {
-            Trace::Expected { id } => format!("snapshot {id}"),
+            Trace::Expected { id } | Trace::Protection { id } => format!("snapshot {id}"),
             Trace::Gap { host, next: id, .. }
             | Trace::Head { host, id, .. }
             | Trace::Finished { host, id }
@@ -90,6 +93,9 @@ impl Trace {
                 format!("host {host} has stored the data of this snapshot, but the store does not list it")
             }
             Trace::Returned { .. } => "it was missing during a prune, which has not kept its data".into(),
+            Trace::Protection { .. } => {
+                "its protection is gone from decisions/, and nobody has released it".into()
+            }
         }
     }
 
@@ -101,7 +107,7 @@ impl Trace {
         let is_it = |other: &Trace| match other {
             Trace::Expected { id } | Trace::Head { id, .. } => id == own,
             Trace::Gap { next, grown, .. } => parent_of(next) == Some(*own) || grown.contains(own),
-            Trace::Finished { .. } | Trace::Returned { .. } => false,
+            Trace::Finished { .. } | Trace::Returned { .. } | Trace::Protection { .. } => false,
         };
         others.iter().any(is_it) || known.accepted.contains_key(&format!("{HEAD} {}", self.object()))
     }

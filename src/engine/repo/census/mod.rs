@@ -10,10 +10,12 @@ pub mod clearance;
 mod gaps;
 pub mod kept;
 pub mod loss;
+pub mod protections;
 pub mod records;
 pub mod take;
 pub mod witness;
 
+use std::collections::BTreeSet;
 use std::collections::{BTreeMap, HashSet};
 
 use crate::base::ids::{ObjectHash, SnapshotId};
@@ -47,6 +49,8 @@ pub enum Standing {
 pub struct Evidence {
     /// The heads that this machine remembers, by host. Read first.
     pub remembered: Vec<(String, Head)>,
+    /// The snapshots that this machine has seen protected. Read first too.
+    pub protected: BTreeSet<SnapshotId>,
     pub records: Records,
     pub witnesses: Witnesses,
     /// The stored snapshots. Listed after the records were read.
@@ -85,6 +89,8 @@ impl Census {
         let mut witnessed = evidence.witnesses.traces(&evidence.records, &evidence.listed);
         witnessed.retain(|trace| !trace.is_shown_by(&traces, &evidence.listed, &evidence.known));
         traces.extend(witnessed);
+        let unprotected = protections::lost(&evidence.records, &evidence.listed, &evidence.protected);
+        traces.extend(unprotected.into_iter().map(|id| Trace::Protection { id }));
         let losses = traces.into_iter().map(|trace| Loss::new(trace, &evidence.known)).collect();
         Self { evidence, losses }
     }
@@ -97,6 +103,20 @@ impl Census {
     /// The losses that nobody has accepted.
     pub fn open_losses(&self) -> impl Iterator<Item = &Loss> {
         self.losses.iter().filter(|loss| !loss.is_accepted)
+    }
+
+    /// The snapshots whose protection is lost, if nobody has accepted that.
+    pub fn unprotected(&self) -> impl Iterator<Item = SnapshotId> {
+        self.open_losses()
+            .filter_map(|loss| if let Trace::Protection { id } = loss.trace { Some(id) } else { None })
+    }
+
+    /// The snapshots that the `protections` witnesses have to name from now on.
+    pub fn protected(&self) -> BTreeSet<SnapshotId> {
+        let Visibility { epoch, decisions, .. } = self.visibility();
+        let mut all = decisions.protected(epoch.time);
+        all.retain(|id, _| !decisions.is_forgotten(id));
+        all.into_keys().chain(self.unprotected()).collect()
     }
 
     /// The stored records with their standings, oldest first; unreadable ones at the end.

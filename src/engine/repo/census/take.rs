@@ -1,6 +1,10 @@
 //! Gathers the evidence for a census, and keeps its verdicts on this machine's own snapshots.
 
+use std::collections::BTreeSet;
+
+use crate::base::ids::SnapshotId;
 use crate::repo::census::loss::Trace;
+use crate::repo::census::protections;
 use crate::repo::census::records::Records;
 use crate::repo::census::witness::Witnesses;
 use crate::repo::census::{Census, Evidence, Standing};
@@ -39,7 +43,8 @@ fn take(
     list: impl FnOnce() -> Result<Vec<Listed>, SnapshotError>,
 ) -> Result<Census, SnapshotError> {
     let (client, keyring, state_dir) = (repository.client(), repository.keyring(), repository.history_dir());
-    let mut census = look(repository, remembered::all(&state_dir), reads_index, list)?;
+    let memory = || (remembered::all(&state_dir), protections::remembered(repository));
+    let mut census = look(repository, memory(), reads_index, list)?;
     // Evidence is not read at one moment: beside a collection or a backup, it may show a loss that is none.
     for _ in 1..LOOKS_MAX {
         if census.open_losses().next().is_none() {
@@ -47,9 +52,7 @@ fn take(
         }
         let (number, losses) = (census.visibility().epoch.number, census.losses.clone());
         let earlier = census.into_listed();
-        census = look(repository, remembered::all(&state_dir), reads_index, || {
-            snapshot::list_again(client, keyring, earlier)
-        })?;
+        census = look(repository, memory(), reads_index, || snapshot::list_again(client, keyring, earlier))?;
         if census.visibility().epoch.number == number && census.losses == losses {
             break;
         }
@@ -58,25 +61,31 @@ fn take(
         let is_it = |trace: &Trace| matches!(trace, Trace::Head { id, .. } if *id == head.id);
         head.note(&state_dir, host, census.losses.iter().any(|loss| is_it(&loss.trace)));
     }
+    let protected = census.protected();
+    if protected != census.evidence.protected {
+        protections::replace(repository, &protected);
+    }
     Ok(census)
 }
 
 /// The census of a past state of the repository, which predates what this machine remembers.
 pub fn past(repository: &Repository) -> Result<Census, SnapshotError> {
-    look(repository, Vec::new(), true, || snapshot::list_all(repository.client(), repository.keyring()))
+    look(repository, Default::default(), true, || {
+        snapshot::list_all(repository.client(), repository.keyring())
+    })
 }
 
 /// The census of a view of all versions, with the records of an `earlier` one. Its index is no witness, because
 /// it has the segments of sessions that were cleared away.
 pub fn of_view(repository: &Repository, earlier: Vec<Listed>) -> Result<Census, SnapshotError> {
-    look(repository, Vec::new(), false, || {
+    look(repository, Default::default(), false, || {
         snapshot::list_again(repository.client(), repository.keyring(), earlier)
     })
 }
 
 fn look(
     repository: &Repository,
-    remembered: Vec<(String, Head)>,
+    (remembered, protected): (Vec<(String, Head)>, BTreeSet<SnapshotId>),
     reads_index: bool,
     list: impl FnOnce() -> Result<Vec<Listed>, SnapshotError>,
 ) -> Result<Census, SnapshotError> {
@@ -86,8 +95,14 @@ fn look(
     let (records, mut witnesses) = (records?, witnesses.map_err(SnapshotError::Store)?);
     let listed = list()?;
     witnesses.explain(repository, &records, &listed).map_err(SnapshotError::Store)?;
-    let census =
-        Census::of(Evidence { remembered, records, witnesses, listed, known: KnownDamage::default() });
+    let census = Census::of(Evidence {
+        remembered,
+        protected,
+        records,
+        witnesses,
+        listed,
+        known: KnownDamage::default(),
+    });
     // Acceptances only matter if something is lost.
     if census.losses.is_empty() {
         return Ok(census);

@@ -83,6 +83,7 @@ impl Case {
             until: None,
             undoes: Vec::new(),
             after: Vec::new(),
+            is_release: false,
         }])
     }
 

@@ -13,7 +13,7 @@ use std::fmt;
 use serde::de::Error as _;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::base::ids::ObjectHash;
+use crate::base::ids::{ObjectHash, SnapshotId};
 use crate::base::time::Timestamp;
 use crate::crypto::sign::PublicKey;
 use crate::store::kind::ObjectKind;
@@ -52,6 +52,9 @@ pub struct Epoch {
     /// How far collections have seen each host's snapshots; see `repo::validity::heads`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heads: Option<ListName>,
+    /// The snapshots that were protected at the last collection; see `repo::census::protections`.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub protected: BTreeSet<SnapshotId>,
     /// Signing keys being removed: only what they signed before the next record remains valid.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub closing: BTreeSet<PublicKey>,

@@ -64,6 +64,9 @@ pub struct Decision {
     /// The names of the undo decisions that a forget knew of, and overrides.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub after: Vec<SnapshotId>,
+    /// True for an undo of protections. It explains their absence, so it stays as long as its snapshots.
+    #[serde(default, rename = "release", skip_serializing_if = "std::ops::Not::not")]
+    pub is_release: bool,
 }
 
 impl Decision {
@@ -197,13 +200,16 @@ impl Decisions {
         let mut undoes: Vec<SnapshotId> = about.map(|(one, _)| one.name).collect();
         undoes.sort_unstable();
         undoes.dedup();
-        New { undoes, ..New::of(DecisionKind::Undo, snapshots) }
+        New { undoes, is_release: kind == DecisionKind::Protect, ..New::of(DecisionKind::Undo, snapshots) }
     }
 
     /// Obsolete decisions: those that were undone, or whose snapshots are no longer `stored`. An undo stays
     /// until the decisions that it cancels are gone.
     pub fn spent(&self, stored: &HashSet<SnapshotId>) -> Vec<&Decision> {
         let is_spent = |one: &&Decision| match one.kind {
+            DecisionKind::Undo if one.is_release && one.snapshots.iter().any(|id| stored.contains(id)) => {
+                false
+            }
             DecisionKind::Undo => self.all.iter().all(|other| one.cancels(other).next().is_none()),
             _ => {
                 !one.snapshots.iter().any(|id| stored.contains(id) && !self.undone.contains(&(one.name, *id)))
@@ -221,11 +227,19 @@ pub struct New {
     until: Option<Timestamp>,
     undoes: Vec<SnapshotId>,
     after: Vec<SnapshotId>,
+    is_release: bool,
 }
 
 impl New {
     fn of(kind: DecisionKind, snapshots: &[SnapshotId]) -> Self {
-        Self { kind, snapshots: snapshots.to_vec(), until: None, undoes: Vec::new(), after: Vec::new() }
+        Self {
+            kind,
+            snapshots: snapshots.to_vec(),
+            until: None,
+            undoes: Vec::new(),
+            after: Vec::new(),
+            is_release: false,
+        }
     }
 
     /// Protects `snapshots` until a time, or for ever.
@@ -234,9 +248,9 @@ impl New {
     }
 
     fn made(self, name: SnapshotId, host: &str, time: Timestamp) -> Decision {
-        let Self { kind, snapshots, until, undoes, after } = self;
+        let Self { kind, snapshots, until, undoes, after, is_release } = self;
         let (schema, host) = (SCHEMA.into(), host.into());
-        Decision { schema, name, host, time, kind, snapshots, until, undoes, after }
+        Decision { schema, name, host, time, kind, snapshots, until, undoes, after, is_release }
     }
 }
 
