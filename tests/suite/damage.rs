@@ -361,10 +361,13 @@ fn a_decision_that_nobody_can_read_is_given_up_without_losing_a_snapshot() {
     }
     let run = world.run(&["prune"]);
     assert!(run.status == Some(4) && run.stderr.contains("`lifeboat repair`"), "{run:?}");
+    // One of them was a protection, about which a person has to decide.
     let run = world.run(&["repair"]);
-    assert_eq!(run.status, Some(0), "{run:?}");
-    let run = world.run(&["prune"]);
-    assert_eq!(run.status, Some(0), "{run:?}");
+    assert!(run.status == Some(4) && run.stdout.contains("its protection is gone"), "{run:?}");
+    for words in [&["protect", "latest~1"][..], &["repair"], &["prune"]] {
+        let run = world.run(words);
+        assert_eq!(run.status, Some(0), "{words:?} {run:?}");
+    }
     assert_eq!(world.json(&["snapshots", "--json"])["snapshots"].as_array().unwrap().len(), 2);
 }
 

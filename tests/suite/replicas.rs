@@ -303,6 +303,10 @@ fn a_forget_that_failed_stays_without_effect_and_a_protection_that_it_did_not_se
     world.bring_back("a");
     world.lose("b");
     world.lose("c");
+    // Only a machine that has never seen the protection gets as far as writing.
+    world.expect(2, &["forget", "latest~1"]);
+    let memory = files_below(&world.path("state")).into_iter().find(|path| path.ends_with("protected"));
+    fs::remove_file(memory.unwrap()).unwrap();
     world.expect(1, &["forget", "latest~1"]);
     world.bring_back("b");
     world.bring_back("c");
