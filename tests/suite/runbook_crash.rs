@@ -272,7 +272,7 @@ fn a_run_killed_at_any_write_of_its_journal_does_what_an_uninterrupted_one_does(
     let messages = |told: &str| told.matches("\"subject\"").count();
     assert_eq!(messages(&told), 3, "{told}");
     let stride = if crate::skip::is_all_required() { 1 } else { 7 };
-    let (next, crashes) = (AtomicUsize::new(1), AtomicUsize::new(0));
+    let (next, crashes, uncalled) = (AtomicUsize::new(1), AtomicUsize::new(0), AtomicUsize::new(0));
     thread::scope(|threads| {
         for _ in 0..4 {
             threads.spawn(|| {
@@ -282,7 +282,11 @@ fn a_run_killed_at_any_write_of_its_journal_does_what_an_uninterrupted_one_does(
                         let Some((effects, _, told)) = run(Some((at, after))) else { return };
                         crashes.fetch_add(1, Ordering::SeqCst);
                         assert_eq!(effects, expected, "killed at write {at}, after it: {after}");
-                        assert_eq!(messages(&told), 3, "killed at write {at}, after it: {after}: {told}");
+                        // `attend` may acknowledge the call before a killed run has made it.
+                        let is_uncalled = !told.contains("/called/");
+                        uncalled.fetch_add(usize::from(is_uncalled), Ordering::SeqCst);
+                        let sent = messages(&told) + usize::from(is_uncalled);
+                        assert_eq!(sent, 3, "killed at write {at}, after it: {after}: {told}");
                     }
                 }
             });
@@ -291,4 +295,5 @@ fn a_run_killed_at_any_write_of_its_journal_does_what_an_uninterrupted_one_does(
     let crashes = crashes.load(Ordering::SeqCst);
     println!("killed {crashes} times, at every {stride}. write");
     assert!(crashes >= 100 / stride, "{crashes}");
+    assert!(uncalled.into_inner() <= 3, "only a kill between the question and its message can do that");
 }
