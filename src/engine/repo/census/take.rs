@@ -11,7 +11,7 @@ use crate::repo::census::{Census, Evidence, Standing};
 use crate::repo::open::Repository;
 use crate::repo::read::damage::{self, KnownDamage};
 use crate::repo::snapshot::remembered::{self, Head};
-use crate::repo::snapshot::{self, Listed, SnapshotError, snapshot_key};
+use crate::repo::snapshot::{self, Listed, SnapshotError, session, snapshot_key};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 
@@ -44,7 +44,13 @@ fn take(
 ) -> Result<Census, SnapshotError> {
     let (client, keyring, state_dir) = (repository.client(), repository.keyring(), repository.history_dir());
     let memory = || (remembered::all(&state_dir), protections::remembered(repository));
-    let mut census = look(repository, memory(), reads_index, list)?;
+    let signs = || if reads_index { Witnesses::read(repository) } else { Ok(Witnesses::default()) };
+    // A session that ends between the listing and the search for explanations is in neither.
+    let signs_and_sessions = || {
+        let signs = signs()?;
+        Ok(Witnesses { explained: session::unfinished(client, keyring)?, ..signs })
+    };
+    let mut census = look(repository, memory(), signs, list)?;
     // Evidence is not read at one moment: beside a collection or a backup, it may show a loss that is none.
     for _ in 1..LOOKS_MAX {
         if census.open_losses().next().is_none() {
@@ -52,7 +58,8 @@ fn take(
         }
         let (number, losses) = (census.visibility().epoch.number, census.losses.clone());
         let earlier = census.into_listed();
-        census = look(repository, memory(), reads_index, || snapshot::list_again(client, keyring, earlier))?;
+        let list = || snapshot::list_again(client, keyring, earlier);
+        census = look(repository, memory(), signs_and_sessions, list)?;
         if census.visibility().epoch.number == number && census.losses == losses {
             break;
         }
@@ -70,27 +77,32 @@ fn take(
 
 /// The census of a past state of the repository, which predates what this machine remembers.
 pub fn past(repository: &Repository) -> Result<Census, SnapshotError> {
-    look(repository, Default::default(), true, || {
-        snapshot::list_all(repository.client(), repository.keyring())
-    })
+    look(
+        repository,
+        Default::default(),
+        || Witnesses::read(repository),
+        || snapshot::list_all(repository.client(), repository.keyring()),
+    )
 }
 
 /// The census of a view of all versions, with the records of an `earlier` one. Its index is no witness, because
 /// it has the segments of sessions that were cleared away.
 pub fn of_view(repository: &Repository, earlier: Vec<Listed>) -> Result<Census, SnapshotError> {
-    look(repository, Default::default(), false, || {
-        snapshot::list_again(repository.client(), repository.keyring(), earlier)
-    })
+    look(
+        repository,
+        Default::default(),
+        || Ok(Witnesses::default()),
+        || snapshot::list_again(repository.client(), repository.keyring(), earlier),
+    )
 }
 
 fn look(
     repository: &Repository,
     (remembered, protected): (Vec<(String, Head)>, BTreeSet<SnapshotId>),
-    reads_index: bool,
+    signs: impl Fn() -> Result<Witnesses, StoreError> + Sync,
     list: impl FnOnce() -> Result<Vec<Listed>, SnapshotError>,
 ) -> Result<Census, SnapshotError> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let signs = || if reads_index { Witnesses::read(repository) } else { Ok(Witnesses::default()) };
     let (witnesses, records) = client.beside(signs, || Records::read(client, keyring));
     let (records, mut witnesses) = (records?, witnesses.map_err(SnapshotError::Store)?);
     let listed = list()?;

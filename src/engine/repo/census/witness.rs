@@ -108,7 +108,7 @@ impl Witnesses {
             self.stated = hosts.map(str::to_owned).collect();
         }
         if has_unseen || !self.open(records, listed).is_empty() {
-            self.explained = session::unfinished(client, keyring)?;
+            self.explained.extend(session::unfinished(client, keyring)?);
         }
         Ok(())
     }

@@ -30,7 +30,7 @@ use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
-use crate::sys::process::{ProcessMark, beside};
+use crate::sys::process::ProcessMark;
 
 pub const SESSIONS_PREFIX: &str = ObjectKind::Session.prefix();
 const SCHEMA: &str = "lifeboat.session/1";
@@ -363,31 +363,30 @@ impl Session {
 
     /// Commits: creates the snapshot's object, then makes sure that it is valid. Returns its hash.
     pub fn commit(self, keyring: &Keyring, snapshot: &Snapshot) -> Result<ObjectHash, SessionError> {
-        let hash = match self.store(keyring, snapshot) {
-            Ok(hash) => hash,
-            Err(error) => {
-                self.abandon();
-                return Err(error);
-            }
-        };
-        // Read the epoch after storing the snapshot: any later collection will see it before deleting
-        // anything.
-        let ((), newest) =
-            beside(|| self.end(), || epoch_store::newest_since(&self.client, keyring, &self.standing.epoch));
-        let newest = newest?;
+        let stored = self.store(keyring, snapshot).and_then(|hash| self.confirm(snapshot).map(|()| hash));
+        // The session ends only now: a void record that no session explains counts as a loss.
+        if stored.is_ok() {
+            self.end()
+        } else {
+            self.abandon()
+        }
+        stored
+    }
+
+    /// Fails unless the stored `snapshot` counts. Any later collection will see it before deleting anything.
+    fn confirm(&self, snapshot: &Snapshot) -> Result<(), SessionError> {
+        let newest = epoch_store::newest_since(&self.client, &self.keyring, &self.standing.epoch)?;
         let (known, found) = (self.epoch, newest.number);
         if found < known {
             return Err(EpochError::RolledBack { known, found }.into());
         }
         if newest.has_overtaken(snapshot.epoch) {
-            // Otherwise the void record could pass for one that a collection has missed.
-            let _ = note_failure(&self.client, keyring, &self.host, self.id);
             return Err(SessionError::Overtaken);
         }
-        if newest.removed().any(|key| *key == keyring.signing_key().public()) {
+        if newest.removed().any(|key| *key == self.keyring.signing_key().public()) {
             return Err(SessionError::Revoked);
         }
-        Ok(hash)
+        Ok(())
     }
 
     fn store(&self, keyring: &Keyring, snapshot: &Snapshot) -> Result<ObjectHash, SessionError> {
