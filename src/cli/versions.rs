@@ -9,6 +9,7 @@ use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::remake;
 use crate::remake::salvage::Salvager;
+use crate::repo::census::protections;
 use crate::repo::open::Repository;
 use crate::repo::snapshot;
 use crate::repo::validity::visible::Visibility;
@@ -30,7 +31,7 @@ pub fn settle(context: &Context, repository: &Repository, is_dry_run: bool) -> R
     let reading = Reading { repository: &indexed, monitor, interrupt, threads };
     let remaking = remake::Context::of(&reading, &SystemClock);
     let mut salvager = Salvager::new(&reading, &valid, &remaking);
-    let protected = visibility.decisions.protected(SystemClock.now());
+    let protected = protections::in_force(repository, &visibility, SystemClock.now());
     let note = |text: String| {
         context.output.note(&format!("{}{text}", if is_dry_run { "would be done: " } else { "" }))
     };

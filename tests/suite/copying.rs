@@ -2,7 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::process::Command;
+use std::process::{Command, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
@@ -485,4 +485,39 @@ fn a_copy_of_everything_ends_with_4_while_a_snapshot_is_lost() {
         .unwrap();
     let run = other.copy(&[]);
     assert!(run.status == Some(4) && run.stdout.contains("2 snapshots copied"), "{run:?}");
+}
+
+#[test]
+fn a_snapshot_that_is_pruned_during_a_copy_is_left_out_and_is_no_damage() {
+    let world = World::new();
+    fs::create_dir(world.path("source")).unwrap();
+    let back_up = |number| {
+        fs::write(world.path("source/file"), noise(600_000, number)).unwrap();
+        world.json(&["backup", "source", "--json"])["snapshot"].as_str().unwrap().to_owned()
+    };
+    let all: Vec<String> = (0..3).map(back_up).collect();
+    let other = Other::new(&world, "other", false);
+    let words = "copy --to ./other --other-passphrase-file other-passphrase --limit-download 200K --json";
+    let mut command = world.command(&words.split(' ').collect::<Vec<_>>());
+    let copy = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let signal = |name| {
+        assert!(
+            Command::new("sh")
+                .args(["-c", &format!("kill -{name} {}", copy.id())])
+                .status()
+                .unwrap()
+                .success()
+        )
+    };
+    wait_for("the copy to begin", Duration::from_secs(60), || other.place.join("sessions").exists());
+    signal("STOP");
+    let pruned = world.run(&["forget", &all[0], &all[1], "--prune"]);
+    signal("CONT");
+    let ended = copy.wait_with_output().unwrap();
+    assert!(pruned.status == Some(0) && ended.status.success(), "{pruned:?} {ended:?}");
+    let document: Value = serde_json::from_slice(&ended.stdout).unwrap();
+    assert_eq!(results(document["snapshots"].as_array().unwrap())[1..], ["pruned", "copied"]);
+    other.assert_sound();
+    assert_same(&world.path("source"), &restore_from(&other, "latest", "out"));
+    assert_eq!(world.run(&["check"]).status, Some(0));
 }

@@ -921,12 +921,28 @@ fn a_protection_that_is_gone_stops_prune_and_one_that_was_released_does_not() {
     fs::remove_dir_all(world.path("state")).unwrap();
     fs::remove_dir_all(world.path("repo/decisions")).unwrap();
     assert_eq!(status(&["forget", "--keep-last", "1", "--prune"]), Some(4));
+    let rewrite = world.run(&["rewrite", &all[0], "--exclude", "nothing"]);
+    assert!(rewrite.stderr.contains("protected snapshots cannot be rewritten"), "{rewrite:?}");
     assert_eq!(status(&["protect", &all[0]]), Some(0));
     assert_eq!(status(&["check"]), Some(0));
     for words in [&["protect", "--release", &all[0]][..], &["prune"], &["prune"]] {
         assert_eq!(elsewhere(&world, words).status, Some(0));
     }
     assert_eq!(status(&["check"]), Some(0));
+}
+
+#[test]
+fn an_undelete_does_not_pass_for_the_release_of_a_protection_that_is_gone() {
+    let world = World::new();
+    let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
+    let status = |words: &[&str]| world.run(words).status;
+    assert_eq!((status(&["forget", &all[0]]), status(&["undelete", &all[0]])), (Some(0), Some(0)));
+    let before = world.objects("decisions");
+    assert_eq!(status(&["protect", &all[0]]), Some(0));
+    let protections = world.objects("decisions").into_iter().filter(|path| !before.contains(path));
+    protections.for_each(|path| fs::remove_file(path).unwrap());
+    assert_eq!(status(&["forget", "--keep-last", "1", "--prune"]), Some(4));
+    assert_eq!(ids(&world), all);
 }
 
 #[test]

@@ -206,7 +206,7 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     Ok(if lacks_snapshots || rows.iter().any(is_damaged) {
         Outcome::Told(ErrorKind::Damage)
     } else if !args.snapshots.is_empty()
-        && rows.iter().any(|row| matches!(row.fate, CopyResult::Forgotten { .. }))
+        && rows.iter().any(|row| matches!(row.fate, CopyResult::Forgotten { .. } | CopyResult::Pruned))
     {
         Outcome::Told(ErrorKind::Partial)
     } else {
@@ -305,6 +305,7 @@ fn print_result(context: &Context, document: &Document<'_>) -> CommandResult {
                 copy.short(),
                 escape::shell(&document.to)
             ),
+            CopyResult::Pruned => format!("not copied, forgotten and pruned here meanwhile: {name}"),
             CopyResult::Unreadable { why } => format!("not copied, damaged: {name}: {why}"),
         };
         text.push_str(&format!("{}\n", escape::text(&line)));

@@ -158,8 +158,7 @@ fn forget(
     let (client, keyring) = (repository.client(), repository.keyring());
     let now = SystemClock.now();
     let visibility = Visibility::read(client, keyring)?;
-    let mut protected: HashSet<_> = visibility.decisions.protected(now).into_keys().collect();
-    protected.extend(protections::missing(&repository, &visibility));
+    let protected: HashSet<_> = protections::in_force(&repository, &visibility, now).into_keys().collect();
     let Plan { groups, skipped, others } = plan(args, wanted, &repository, &protected, now, context)?;
     let forgotten: Vec<_> = groups.iter().flat_map(GroupPlan::forgotten).collect();
     if args.acts() && !forgotten.is_empty() {

@@ -16,11 +16,11 @@ use crate::cli::values::{parse_snapshot, parse_tag};
 use crate::remake;
 use crate::remake::error::RemakeError;
 use crate::remake::rewrite::{Changes, Removed, Rewriter};
+use crate::repo::census::protections;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::name::SnapshotName;
 use crate::repo::snapshot::choose::{SnapshotList, describe};
-use crate::repo::validity::forget::Decisions;
 use crate::store::client::Client;
 use crate::sys::clock::SystemClock;
 use crate::text::{escape, format};
@@ -150,8 +150,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
 
 /// Fails if any of `chosen` is protected, because rewriting a snapshot forgets the original.
 fn refuse_protected(repository: &Repository, chosen: &[Snapshot]) -> Result<(), Failure> {
-    let decisions = Decisions::read(repository.client(), repository.keyring())?;
-    let protected = decisions.protected(SystemClock.now());
+    let protected = protections::read(repository, SystemClock.now())?;
     let names: Vec<String> =
         chosen.iter().filter(|one| protected.contains_key(&one.id)).map(|one| one.id.short()).collect();
     if names.is_empty() {

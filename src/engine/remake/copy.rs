@@ -27,6 +27,7 @@ use crate::remake::rebuild::{Losses, Rebuild};
 use crate::remake::sink::with_sink;
 use crate::remake::source::{Reference, Reuse, Walk};
 use crate::remake::target::Target;
+use crate::repo::census::protections::{self, Protections};
 use crate::repo::keys::author::is_known;
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
@@ -34,7 +35,6 @@ use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::choose::series;
 use crate::repo::snapshot::{self, Origin, RootChunks, Snapshot};
 use crate::repo::tree::ChunkList;
-use crate::repo::validity::forget::Decisions;
 use crate::repo::validity::visible::Visibility;
 
 /// The result for one snapshot.
@@ -58,6 +58,8 @@ pub enum CopyResult {
     Earlier { copy: SnapshotId },
     /// The target had a copy, but it was forgotten there.
     Forgotten { copy: SnapshotId },
+    /// The source has forgotten the snapshot and deleted its data during this run.
+    Pruned,
     /// No part of the snapshot can be read.
     Unreadable { why: String },
 }
@@ -106,7 +108,7 @@ pub struct Copier<'a> {
     /// Incomplete copies superseded by a better copy in the target.
     superseded: Vec<SnapshotId>,
     /// Protected snapshots of both repositories.
-    protected: HashMap<SnapshotId, Option<Timestamp>>,
+    protected: Protections,
     reuse: Reuse<'static>,
 }
 
@@ -155,8 +157,8 @@ impl<'a> Copier<'a> {
         }
         let shares_ids = source.config().public.commitment == target.config().public.commitment;
         let reuse = if shares_ids { Reuse::Chunks } else { Reuse::Nothing };
-        let mut protected = visibility.decisions.protected(context.clock.now());
-        protected.extend(Decisions::read(source.client(), source.keyring())?.protected(context.clock.now()));
+        let mut protected = protections::in_force(&target, &visibility, context.clock.now());
+        protected.extend(protections::read(source, context.clock.now())?);
         let target = Target::new(target, context);
         Ok(Self { reading, context, snapshots, target, copies, versions, superseded, protected, reuse })
     }
@@ -240,13 +242,17 @@ impl<'a> Copier<'a> {
         let before = self.copy_of(snapshot).map(|copy| (copy.snapshot.id, copy.snapshot.faults));
         let tags = self.copy_of(snapshot).map_or(&snapshot.tags, |copy| &copy.snapshot.tags).clone();
         let dating = self.target.dating(source, snapshot)?;
+        let is_pruned = || {
+            Visibility::read_collected(source.client(), source.keyring())
+                .is_ok_and(|now| now.is_void(&snapshot.id, snapshot.epoch))
+        };
         let made = self.target.commit(&snapshot.host, |place| {
             let reference = reference.as_ref().filter(|_| place.is_whole);
             let walk = Walk { reading, place, reuse };
             let (root, losses) = transfer(&walk, context, snapshot, reference)?;
             let faults = snapshot.faults + losses.count;
             lost = losses;
-            if before.is_some_and(|(_, known)| known <= faults) {
+            if before.is_some_and(|(_, known)| known <= faults) || lost.count > 0 && is_pruned() {
                 return Ok(None);
             }
             Ok(Some(Snapshot {
@@ -263,12 +269,14 @@ impl<'a> Copier<'a> {
             }))
         });
         let copy = match (made, before) {
+            (Err(error), None) if error.is_of_one_snapshot() && is_pruned() => return Ok(CopyResult::Pruned),
             (Err(error), _) if error.is_of_one_snapshot() => {
                 return Ok(CopyResult::Unreadable { why: error.to_string() });
             }
+            (Err(error), _) => return Err(error),
             (Ok(None), Some((copy, _))) => return Ok(CopyResult::Incomplete { copy, lost }),
-            // Without an earlier copy, there is always a new one to commit.
-            (made, _) => made?.ok_or(RemakeError::Interrupted)?,
+            (Ok(None), None) => return Ok(CopyResult::Pruned),
+            (Ok(Some(copy)), _) => copy,
         };
         self.superseded.extend(before.map(|(copy, _)| copy));
         let fate = CopyResult::Copied { copy: copy.id, stored_bytes: copy.statistics.stored_bytes, lost };

@@ -13,11 +13,11 @@ use crate::remake;
 use crate::remake::error::RemakeError;
 use crate::remake::rebuild::Losses;
 use crate::remake::salvage::Salvager;
+use crate::repo::census::protections;
 use crate::repo::open::Repository;
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::{SnapshotList, describe};
-use crate::repo::validity::forget::Decisions;
 use crate::sys::clock::SystemClock;
 use crate::sys::parallel;
 use crate::text::{escape, format};
@@ -52,7 +52,7 @@ pub fn repair(
     found: &mut Vec<Damaged>,
 ) -> Result<(), Failure> {
     let (client, keyring) = (repository.client(), repository.keyring());
-    let protected = Decisions::read(client, keyring)?.protected(SystemClock.now());
+    let protected = protections::read(repository, SystemClock.now())?;
     let unless_protected = |snapshot: SnapshotId, remedy: Remedy| {
         if protected.contains_key(&snapshot) { Remedy::Release { snapshot } } else { remedy }
     };

@@ -6,6 +6,7 @@ use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::remake::error::RemakeError;
 use crate::remake::import::{Fate, Outcome};
+use crate::repo::census::protections::{self, Protections};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::{self, Snapshot};
 use crate::repo::validity::visible::Visibility;
@@ -15,7 +16,7 @@ use crate::repo::validity::visible::Visibility;
 pub struct Known {
     /// The best import of each, and whether it is forgotten.
     imports: HashMap<String, (Snapshot, bool)>,
-    protected: HashMap<SnapshotId, Option<Timestamp>>,
+    protected: Protections,
     superseded: Vec<SnapshotId>,
 }
 
@@ -23,7 +24,8 @@ impl Known {
     pub fn read(repository: &Repository, now: Timestamp) -> Result<Self, RemakeError> {
         let (client, keyring) = (repository.client(), repository.keyring());
         let visibility = Visibility::read(client, keyring)?;
-        let mut known = Self { protected: visibility.decisions.protected(now), ..Self::default() };
+        let mut known =
+            Self { protected: protections::in_force(repository, &visibility, now), ..Self::default() };
         let stored = snapshot::list_all(client, keyring)?.into_iter().filter_map(|entry| entry.snapshot.ok());
         for snapshot in stored.filter(|one| visibility.counts(one) && one.believed_import().is_some()) {
             let is_forgotten = visibility.decisions.is_forgotten(&snapshot.id);

@@ -4,19 +4,22 @@
 //! has seen. A protection and its release both stay for as long as their snapshot does. So if no decision
 //! mentions such a snapshot, one is lost.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 use std::fs;
 
 use crate::base::ids::SnapshotId;
+use crate::base::time::Timestamp;
 use crate::repo::census::Standing;
 use crate::repo::census::records::Records;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Listed;
-use crate::repo::validity::forget::DecisionKind;
+use crate::repo::validity::forget::{DecisionError, DecisionKind};
 use crate::repo::validity::visible::Visibility;
 use crate::sys::file::{atomic_write, create_private_dir};
 
 const FILE: &str = "protected";
+
+pub type Protections = HashMap<SnapshotId, Option<Timestamp>>;
 
 /// The snapshots that this machine has last seen protected.
 pub(super) fn remembered(repository: &Repository) -> BTreeSet<SnapshotId> {
@@ -49,13 +52,22 @@ pub(super) fn lost(
     listed.iter().filter(is_lost).map(|entry| entry.id).collect()
 }
 
-/// Like `lost`, without a listing, so it may also name snapshots that are gone.
-pub fn missing(repository: &Repository, visibility: &Visibility) -> BTreeSet<SnapshotId> {
-    unmentioned(visibility, &remembered(repository))
+/// The snapshots that nothing may forget or replace at `now`, each with the end of that; `None` means never.
+/// A lost protection holds until it is released. It may also name snapshots that are gone.
+pub fn in_force(repository: &Repository, visibility: &Visibility, now: Timestamp) -> Protections {
+    let mut all = visibility.decisions.protected(now);
+    all.extend(unmentioned(visibility, &remembered(repository)).into_iter().map(|id| (id, None)));
+    all
+}
+
+/// Reads the records for [`in_force`].
+pub fn read(repository: &Repository, now: Timestamp) -> Result<Protections, DecisionError> {
+    Ok(in_force(repository, &Visibility::read(repository.client(), repository.keyring())?, now))
 }
 
 fn unmentioned(visibility: &Visibility, remembered: &BTreeSet<SnapshotId>) -> BTreeSet<SnapshotId> {
-    let decisions = visibility.decisions.all.iter().filter(|one| one.kind != DecisionKind::Forget);
+    let decisions = visibility.decisions.all.iter();
+    let decisions = decisions.filter(|one| one.kind == DecisionKind::Protect || one.is_release);
     let mentioned: BTreeSet<&SnapshotId> = decisions.flat_map(|one| &one.snapshots).collect();
     visibility.epoch.protected.union(remembered).filter(|id| !mentioned.contains(id)).copied().collect()
 }
