@@ -192,7 +192,12 @@ impl History {
             if self.protected.contains(&id) {
                 self.run(thief, "keeper", &format!("protect {id} --release"));
             }
-            let is_forgotten = self.run(thief, "keeper", &format!("forget {id}")).status == Some(0);
+            let is_forgotten = if self.dice.roll(4) == 0 {
+                let run = self.run(thief, "owner", &format!("rewrite {id} --exclude file"));
+                run.status == Some(0)
+            } else {
+                self.run(thief, "keeper", &format!("forget {id}")).status == Some(0)
+            };
             // Without `--as-of`, a release that has done no harm cannot be told from the owner's.
             if !is_forgotten {
                 self.protected.remove(&id);

@@ -278,6 +278,12 @@ fn a_quarter_of_the_files_that_turn_into_noise_behind_their_sizes_and_times_mark
     site.ends(0, "forget --keep-last 1 --prune");
     let oldest = site.ends(0, &format!("cat latest~2:{}", path(0).display()));
     assert_eq!(oldest.stdout, "a line of text\n".repeat(200));
+    if are_there(&["faketime"]) {
+        for (later, stays) in [("+29d", true), ("+31d", false)] {
+            let run = site.through(&["faketime", "-f", later], "admin", 0, "forget --keep-last 1 --dry-run");
+            assert_eq!(run.stdout.contains("before a mass change"), stays, "{run:?}");
+        }
+    }
     site.ends(0, "forget --keep-last 1 --force");
     assert!(!site.ends(0, "snapshots --json").stdout.contains("disguised"));
 }

@@ -213,11 +213,10 @@ fn a_displaced_repository_is_swept_only_on_request_and_then_not_called_back() {
     }
     let refused = elsewhere("lock sweep --older-than 0s --identity thief");
     assert!(refused.status == Some(4) && refused.stderr.contains("--earlier-repositories"), "{refused:?}");
-    for key in ["pre/fix/config", "pre/fix/keys/config.spare"] {
-        let body = fs::read(locked.site.path("new").join(key.strip_prefix("pre/fix/").unwrap())).unwrap();
-        locked.fake.bucket(|bucket| bucket.objects.remove(key));
-        locked.fake.put_behind(key, &body);
-    }
+    let swept = elsewhere("lock sweep --older-than 0s --identity thief --earlier-repositories");
+    let has_snapshots =
+        locked.fake.bucket(|bucket| bucket.objects.keys().any(|key| key.contains("snapshots/")));
+    assert!(swept.status == Some(0) && !has_snapshots, "{swept:?}");
     assert!(locked.ends(4, "recover --apply").stderr.contains("holds another repository"));
 }
 
