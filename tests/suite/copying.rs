@@ -378,7 +378,7 @@ fn a_copy_keeps_protection_and_sends_again_what_was_lost_there() {
         let other = Other::new(&world, "other", like);
         other.copied(&[]);
         fs::remove_dir_all(other.place.join("packs")).unwrap();
-        // As if the run had ended before it could protect the copy.
+        // The copy's protection is lost too.
         fs::remove_dir_all(other.place.join("decisions")).unwrap();
         if like {
             fs::remove_dir_all(other.place.join("index")).unwrap();

@@ -932,6 +932,16 @@ fn a_protection_that_is_gone_stops_prune_and_one_that_was_released_does_not() {
 }
 
 #[test]
+fn a_machine_that_has_never_seen_a_protection_notices_that_it_is_gone() {
+    let world = World::new();
+    let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();
+    assert_eq!(world.run(&["protect", &all[0]]).status, Some(0));
+    ["state", "cache", "repo/decisions"].iter().for_each(|dir| fs::remove_dir_all(world.path(dir)).unwrap());
+    assert_eq!(world.run(&["forget", "--keep-last", "1", "--prune"]).status, Some(4));
+    assert_eq!(ids(&world), all);
+}
+
+#[test]
 fn an_undelete_does_not_pass_for_the_release_of_a_protection_that_is_gone() {
     let world = World::new();
     let all: Vec<String> = (1..=2).map(|number| back_up(&world, number)).collect();

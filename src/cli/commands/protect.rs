@@ -13,7 +13,7 @@ use crate::cli::values::{parse_end, parse_snapshot};
 use crate::cli::{opening, replicas};
 use crate::repo::census::protections;
 use crate::repo::snapshot::choose::name::SnapshotName;
-use crate::repo::validity::forget::{DecisionKind, Decisions, New, decide};
+use crate::repo::validity::forget::{DecisionKind, Decisions, decide};
 use crate::sys::clock::SystemClock;
 use crate::text::format;
 
@@ -56,14 +56,11 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             }
             Err(failure) => return Err(failure),
         };
-    let new = if args.release {
-        Decisions::read(client, keyring)?.undo(DecisionKind::Protect, &snapshots)
+    if args.release {
+        let release = Decisions::read(client, keyring)?.undo(DecisionKind::Protect, &snapshots);
+        decide(client, keyring, release, SystemClock.now())?;
     } else {
-        New::protect(&snapshots, args.until)
-    };
-    decide(client, keyring, new, SystemClock.now())?;
-    if !args.release {
-        protections::remember(&repository, &snapshots);
+        protections::protect(&repository, &snapshots, args.until, SystemClock.now())?;
     }
     let longer = match args.until {
         Some(until) => Decisions::read(client, keyring)?.protected(until),

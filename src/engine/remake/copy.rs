@@ -109,6 +109,8 @@ pub struct Copier<'a> {
     superseded: Vec<SnapshotId>,
     /// Protected snapshots of both repositories.
     protected: Protections,
+    /// Those of the target whose protection is on record, and not lost.
+    recorded: Protections,
     reuse: Reuse<'static>,
 }
 
@@ -159,8 +161,20 @@ impl<'a> Copier<'a> {
         let reuse = if shares_ids { Reuse::Chunks } else { Reuse::Nothing };
         let mut protected = protections::in_force(&target, &visibility, context.clock.now());
         protected.extend(protections::read(source, context.clock.now())?);
+        let recorded = visibility.decisions.protected(context.clock.now());
         let target = Target::new(target, context);
-        Ok(Self { reading, context, snapshots, target, copies, versions, superseded, protected, reuse })
+        Ok(Self {
+            reading,
+            context,
+            snapshots,
+            target,
+            copies,
+            versions,
+            superseded,
+            protected,
+            recorded,
+            reuse,
+        })
     }
 
     /// True if both repositories use the same chunk ids, so that no file needs rechunking.
@@ -288,7 +302,7 @@ impl<'a> Copier<'a> {
     pub fn protect(&self, snapshot: &Snapshot) -> Result<(), RemakeError> {
         let copy = self.copy_of(snapshot).filter(|copy| !copy.is_forgotten && !copy.lacks(snapshot));
         let copy = copy.map(|copy| copy.snapshot.id).or_else(|| self.earlier_version(snapshot));
-        let bare = copy.filter(|id| !self.protected.contains_key(id));
+        let bare = copy.filter(|id| !self.recorded.contains_key(id));
         bare.zip(self.protected.get(&snapshot.id))
             .map_or(Ok(()), |(id, until)| self.target.protect(id, *until))
     }

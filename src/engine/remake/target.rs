@@ -19,7 +19,7 @@ use crate::repo::snapshot::chain::Chain;
 use crate::repo::snapshot::choose::SnapshotList;
 use crate::repo::snapshot::made::{Dates, Dating};
 use crate::repo::snapshot::session::{Session, until_valid};
-use crate::repo::validity::forget::{Decisions, New, decide};
+use crate::repo::validity::forget::{Decisions, decide};
 
 pub struct Target<'a> {
     repository: Repository,
@@ -130,10 +130,7 @@ impl<'a> Target<'a> {
 
     /// Gives a copy the same protection as its original.
     pub fn protect(&self, snapshot: SnapshotId, until: Option<Timestamp>) -> Result<(), RemakeError> {
-        let new = New::protect(&[snapshot], until);
-        decide(self.repository.client(), self.repository.keyring(), new, self.context.clock.now())?;
-        protections::remember(&self.repository, &[snapshot]);
-        Ok(())
+        Ok(protections::protect(&self.repository, &[snapshot], until, self.context.clock.now())?)
     }
 
     /// Begins a session. The index is reused until the epoch changes, because garbage collection cannot

@@ -9,13 +9,13 @@ use crate::maintain::lock::references::References;
 use crate::maintain::lock::{Context, for_all};
 use crate::maintain::recover::history::{History, Stack};
 use crate::maintain::recover::{RecoverError, Request};
-use crate::repo::census::{Census, Standing};
+use crate::repo::census::{Census, Standing, protections};
 use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::{Listed, Snapshot, snapshot_key};
 use crate::repo::validity::amend::{self, Amendment};
 use crate::repo::validity::epoch_store;
-use crate::repo::validity::forget::{self, Decision, DecisionKind, Decisions, New};
+use crate::repo::validity::forget::{self, Decision, DecisionKind, Decisions};
 use crate::store::kind::ObjectKind;
 
 /// A snapshot that was given up.
@@ -34,6 +34,8 @@ pub struct Revival {
     pub revived: Vec<GivenUp>,
     /// Those that would come back, but some of their data is gone.
     pub broken: Vec<GivenUp>,
+    /// True if one of those was protected, and its protection had not run out.
+    pub has_broken_protected: bool,
     /// How many whole ones stay forgotten because of `as_of`.
     pub earlier: usize,
     /// The protections to be in force again, with their ends.
@@ -90,6 +92,11 @@ impl Revival {
                 _ => {}
             }
         }
+        let protections = visibility.decisions.all.iter().filter(|one| one.kind == DecisionKind::Protect);
+        let protections = Decisions::of(protections.cloned().collect());
+        let was_protected =
+            |one: &GivenUp| protections.protected(one.since.unwrap_or(now)).contains_key(&one.snapshot.id);
+        revival.has_broken_protected = revival.broken.iter().any(was_protected);
         revival.wanted.extend(revival.revived.iter().map(|one| one.snapshot.id));
         revival.protections = revival.protections(history, &visibility.decisions, request, now);
         let void = revival.revived.iter().map(|one| &one.snapshot).filter(|one| !visibility.counts(one));
@@ -136,7 +143,7 @@ impl Revival {
         }
         for until in self.protections.values().collect::<BTreeSet<_>>() {
             let ids = self.protections.iter().filter(|(_, end)| *end == until).map(|(id, _)| *id);
-            forget::decide(client, keyring, New::protect(&ids.collect::<Vec<_>>(), *until), now)?;
+            protections::protect(repository, &ids.collect::<Vec<_>>(), *until, now)?;
         }
         Ok(amend::write(client, keyring, &self.amendment, now)?)
     }

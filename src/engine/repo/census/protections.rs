@@ -1,8 +1,8 @@
 //! A second witness for protections: nothing else refers to the decision that protects a snapshot.
 //!
-//! Each collection names the protected snapshots in its epoch record, and each machine remembers those that it
-//! has seen. A protection and its release both stay for as long as their snapshot does. So if no decision
-//! mentions such a snapshot, one is lost.
+//! The epoch record names the protected snapshots, and each machine remembers those that it has seen. A protection
+//! and its release both stay for as long as their snapshot does. So if no decision mentions such a snapshot, one
+//! is lost.
 
 use std::collections::{BTreeSet, HashMap};
 use std::fs;
@@ -13,11 +13,14 @@ use crate::repo::census::Standing;
 use crate::repo::census::records::Records;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Listed;
-use crate::repo::validity::forget::{DecisionError, DecisionKind};
+use crate::repo::validity::epoch_store::{self, EpochError};
+use crate::repo::validity::forget::{DecisionError, DecisionKind, New, decide};
 use crate::repo::validity::visible::Visibility;
 use crate::sys::file::{atomic_write, create_private_dir};
 
 const FILE: &str = "protected";
+/// How often an epoch record is tried while a collector is faster.
+const ATTEMPTS_MAX: u32 = 16;
 
 pub type Protections = HashMap<SnapshotId, Option<Timestamp>>;
 
@@ -27,11 +30,32 @@ pub(super) fn remembered(repository: &Repository) -> BTreeSet<SnapshotId> {
     text.lines().filter_map(SnapshotId::parse).collect()
 }
 
-/// Adds `snapshots` to them.
-pub fn remember(repository: &Repository, snapshots: &[SnapshotId]) {
+/// Protects `snapshots` until that time, or for good, and tells the witnesses.
+pub fn protect(
+    repository: &Repository,
+    snapshots: &[SnapshotId],
+    until: Option<Timestamp>,
+    now: Timestamp,
+) -> Result<(), DecisionError> {
+    let (client, keyring) = (repository.client(), repository.keyring());
+    decide(client, keyring, New::protect(snapshots, until), now)?;
     let mut all = remembered(repository);
     all.extend(snapshots);
     replace(repository, &all);
+    // Replicas witness for each other. Without exclusive create, a record could displace a collector's.
+    if client.store().replicas().is_some() || !repository.config().has_exclusive_create() {
+        return Ok(());
+    }
+    for _ in 0..ATTEMPTS_MAX {
+        let newest = epoch_store::decided(client, keyring)?;
+        // The host stays, because it names the machine that may prune.
+        let mut epoch = epoch_store::successor(&newest, &newest.epoch.host, now);
+        epoch.protected.extend(snapshots);
+        if epoch.protected == newest.epoch.protected || epoch_store::write(client, keyring, &epoch)? {
+            return Ok(());
+        }
+    }
+    Err(EpochError::Restless.into())
 }
 
 /// If this fails, the next census tries again.

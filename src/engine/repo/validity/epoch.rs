@@ -52,7 +52,7 @@ pub struct Epoch {
     /// How far collections have seen each host's snapshots; see `repo::validity::heads`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub heads: Option<ListName>,
-    /// The snapshots that were protected at the last collection; see `repo::census::protections`.
+    /// The snapshots that were protected at the last collection, or since; see `repo::census::protections`.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub protected: BTreeSet<SnapshotId>,
     /// Signing keys being removed: only what they signed before the next record remains valid.
