@@ -60,11 +60,19 @@ impl<'a> Opened<'a> {
 
     /// Finds the snapshot called `name`. Notes about the selection are printed only once.
     pub fn snapshot(&self, name: &SnapshotName, filter: &FilterArgs) -> Result<Snapshot, Failure> {
-        let key = name.to_string();
+        self.snapshot_for((name, None), filter)
+    }
+
+    fn snapshot_for(
+        &self,
+        wanted: (&SnapshotName, Option<&Path>),
+        filter: &FilterArgs,
+    ) -> Result<Snapshot, Failure> {
+        let key = wanted.0.to_string();
         if let Some(snapshot) = self.chosen.borrow().get(&key) {
             return Ok(snapshot.clone());
         }
-        let snapshot = choosing::choose(self.context, &self.reading()?, name, filter)?;
+        let snapshot = choosing::choose_for(self.context, &self.reading()?, wanted, filter)?;
         self.chosen.borrow_mut().insert(key, snapshot.clone());
         Ok(snapshot)
     }
@@ -76,10 +84,9 @@ impl<'a> Opened<'a> {
         filter: &FilterArgs,
         verb: &str,
     ) -> Result<(Snapshot, SnapPath), Failure> {
-        let snapshot = self.snapshot(&typed.snapshot, filter)?;
+        let snapshot = self.snapshot_for((&typed.snapshot, typed.path.as_deref()), filter)?;
         let path = choosing::expect_path(&self.reading()?, &snapshot, typed.path.as_deref(), (verb, &[]))?;
-        let chosen = (&snapshot, typed.path.as_deref());
-        choosing::warn_of_other_host(self.context, &self.reading()?, (&typed.snapshot, filter), chosen)?;
+
         Ok((snapshot, path))
     }
 

@@ -13,11 +13,14 @@ use crate::browse::walk::look_up;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::values::{parse_host, parse_tag};
+use crate::repo::hosts::members;
 use crate::repo::layout::host_for_key;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::KIND_DATABASE;
 use crate::repo::snapshot::choose::name::{Base, Filter, SnapshotName};
 use crate::repo::snapshot::choose::{self, Chosen, SnapshotList};
+use crate::repo::validity::epoch_store;
 use crate::repo::validity::visible::describe_revoked;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::absolute;
@@ -77,8 +80,26 @@ pub fn choose(
     name: &SnapshotName,
     filter: &FilterArgs,
 ) -> Result<Snapshot, Failure> {
-    let filter = filter.preferring_own(reading.repository.repository());
-    Ok(print_notes(context, choosing::choose(reading, name, &filter, SystemClock.now())?))
+    choose_for(context, reading, (name, None), filter)
+}
+
+/// Like [`choose`], for a command that wants only `path` of it.
+pub fn choose_for(
+    context: &Context,
+    reading: &Reading<'_>,
+    (name, path): (&SnapshotName, Option<&Path>),
+    filter: &FilterArgs,
+) -> Result<Snapshot, Failure> {
+    let repository = reading.repository.repository();
+    let chosen = choosing::choose(reading, name, &filter.preferring_own(repository), SystemClock.now())?;
+    let chosen = print_notes(context, chosen);
+    let wanted = path_of(path).ok().filter(|_| path.is_some_and(|path| path != Path::new("/")));
+    let has_it = |one: &Snapshot| match &wanted {
+        Some(path) => root_of(one).is_ok_and(|root| look_up(reading, &root, path).is_ok()),
+        None => shares_source(one, &chosen),
+    };
+    warn_of_other_host(context, repository, (name, filter), &chosen, has_it)?;
+    Ok(chosen)
 }
 
 /// Like `choose`, for overwriting local files: a name without a host matches only this machine's snapshots.
@@ -126,7 +147,15 @@ pub fn choose_dump(
         let (host, id) = (escape::text(&other.snapshot.host), other.snapshot.id.short());
         failure.also_hint(&format!("the host {host} has such a snapshot, {id}: name that host to use it"))
     };
-    Ok(print_notes(context, chosen.map_err(elsewhere)?))
+    let chosen = print_notes(context, chosen.map_err(elsewhere)?);
+    let has = |one: &Snapshot, name: &str| {
+        one.attachments.iter().any(|own| own.kind == KIND_DATABASE && own.name == name)
+    };
+    let has_it = |one: &Snapshot| {
+        chosen.attachments.iter().any(|own| (dump.is_empty() || own.name == dump) && has(one, &own.name))
+    };
+    warn_of_other_host(context, reading.repository.repository(), (name, filter), &chosen, has_it)?;
+    Ok(chosen)
 }
 
 /// The host name for this machine's backups, unless a job or an option overrides it.
@@ -154,7 +183,7 @@ pub fn select(
     filter: &FilterArgs,
 ) -> Result<SnapshotList, Failure> {
     let mut snapshot_list = SnapshotList::read_for(repository.client(), repository.keyring(), names)?;
-    let filter = filter.preferring_own(repository);
+    let (typed, filter) = (filter, filter.preferring_own(repository));
     if names.is_empty() {
         if let Some(damage) = snapshot_list.damage(|host| filter.fits_host(host)) {
             context.skip(&damage);
@@ -167,7 +196,11 @@ pub fn select(
         snapshot_list.unreadable.retain(|one| filter.fits_host(&one.host));
         return Ok(snapshot_list);
     }
-    let choose = |name| Ok(print_notes(context, snapshot_list.choose(name, &filter, SystemClock.now())?));
+    let choose = |name| {
+        let chosen = print_notes(context, snapshot_list.choose(name, &filter, SystemClock.now())?);
+        warn_of_other_host(context, repository, (name, typed), &chosen, |one| shares_source(one, &chosen))?;
+        Ok(chosen)
+    };
     let mut named: Vec<Snapshot> = names.iter().map(choose).collect::<Result<_, Failure>>()?;
     named.sort_by_key(|snapshot| (snapshot.time, snapshot.sequence, snapshot.id));
     named.dedup_by_key(|snapshot| snapshot.id);
@@ -189,30 +222,51 @@ fn print_notes(context: &Context, chosen: Chosen) -> Snapshot {
     chosen.snapshot
 }
 
-/// Warns if `name` has picked the snapshot `chosen` of another host, although this machine has `path` too, or
-/// without one, a source of that snapshot.
+/// Lets the jobs of a renamed host count for its new name, unless the old one is among the `names` that were typed.
+pub fn follow_renames(
+    context: &Context,
+    repository: &Repository,
+    snapshot_list: &mut SnapshotList,
+    names: &[String],
+) {
+    let is_wanted = |(old, new): (&str, &str)| {
+        let is_named = names.iter().any(|name| name.split(['/', '[']).next() == Some(old));
+        if is_named {
+            let (old, new) = (escape::text(old), escape::text(new));
+            context.output.warning(&format!("{old} was renamed: its later snapshots are those of {new}"));
+        }
+        !is_named
+    };
+    let revoked =
+        epoch_store::newest_intact(repository.client(), repository.keyring()).unwrap_or_default().revoked;
+    // Nothing may keep the hosts from being restored by the names that they had.
+    if let Err(error) = members::note_renames(repository, &mut snapshot_list.snapshots, &revoked, is_wanted) {
+        context.output.warning(&format!("renamed hosts are not known: {}", Failure::from(error).message()));
+    }
+}
+
+pub fn shares_source(one: &Snapshot, other: &Snapshot) -> bool {
+    one.sources.iter().any(|source| other.sources.contains(source))
+}
+
+/// Warns if `name` has picked the snapshot `chosen` of another host, although one of this machine `has_it` too.
 pub fn warn_of_other_host(
     context: &Context,
-    reading: &Reading<'_>,
+    repository: &Repository,
     (name, filter): (&SnapshotName, &FilterArgs),
-    (chosen, path): (&Snapshot, Option<&Path>),
+    chosen: &Snapshot,
+    has_it: impl Fn(&Snapshot) -> bool,
 ) -> Result<(), Failure> {
-    let own = own_hosts(context)?;
-    if matches!(name.base, Base::Id(_))
-        || name.host.is_some()
-        || !filter.host.is_empty()
-        || own.contains(&chosen.host)
-    {
+    if matches!(name.base, Base::Id(_)) || name.host.is_some() || !filter.host.is_empty() {
         return Ok(());
     }
-    let repository = reading.repository.repository();
+    // A configuration that cannot be read does not matter to this command.
+    let own = own_hosts(context).unwrap_or_default();
+    if own.is_empty() || own.contains(&chosen.host) {
+        return Ok(());
+    }
     let snapshot_list =
         SnapshotList::read_for(repository.client(), repository.keyring(), std::slice::from_ref(name))?;
-    let wanted = path_of(path).ok().filter(|_| path.is_some_and(|path| path != Path::new("/")));
-    let has_it = |one: &Snapshot| match &wanted {
-        Some(path) => root_of(one).is_ok_and(|root| look_up(reading, &root, path).is_ok()),
-        None => one.sources.iter().any(|source| chosen.sources.contains(source)),
-    };
     let jobs = snapshot_list.snapshots.iter().filter(|one| own.contains(&one.host));
     let jobs: BTreeSet<(&String, &Option<String>)> = jobs.map(|one| (&one.host, &one.job)).collect();
     let of_job = |(host, job): &(&String, &Option<String>)| {

@@ -1,15 +1,19 @@
 //! What the commands for Object Lock share: the stores one by one, and how failures are shown.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
+use crate::base::error_kind::ErrorKind;
 use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
 use crate::cli::opening;
-use crate::maintain::lock::Place;
 use crate::maintain::lock::extend::ObjectFailure;
 use crate::maintain::lock::ledger::Ledger;
 use crate::maintain::lock::windows::{Ages, Windows};
+use crate::maintain::lock::{self, LockError, Place, hidden_log, renew};
+use crate::repo::open::Repository;
 use crate::repo::open::stores::Expect;
+use crate::repo::snapshot::choose::Skipped;
 use crate::text::format;
 
 /// Opens each store of `choice` separately. A replica that cannot be opened is reported and skipped.
@@ -30,6 +34,42 @@ pub fn ages(typed: Option<Duration>, choice: &RepositoryChoice, places: &[Place]
 /// A store's cached retention dates; losing them only costs a few more requests.
 pub fn ledger(context: &Context, place: &Place) -> Ledger {
     context.local_paths().map_or_else(|_| Ledger::default(), |local| Ledger::of(&local, place))
+}
+
+/// Renews the locks of `repository` as a backup does, for a command that adds snapshots in its stead.
+pub fn renew(context: &Context, repository: &Repository, windows: Windows) -> Result<(), Failure> {
+    let (client, interrupt) = (repository.client(), context.interrupt_flag());
+    if Place::all(client, interrupt)?.iter().all(|place| place.policy().is_none()) {
+        return Ok(());
+    }
+    let packs = lock::load_index(repository.clone())?.index().live_packs();
+    for unlocked in renew::relied_on(client, None, &packs, windows, &context.local_paths()?, interrupt) {
+        report_failures(context, &unlocked.store, &unlocked.objects);
+        if !unlocked.is_for_old_policy() {
+            let text = format!("not all in {} is locked: see `lifeboat lock audit`", unlocked.store);
+            context.skip(&Skipped { text, kind: ErrorKind::Objective });
+        }
+    }
+    Ok(())
+}
+
+/// Makes a recovery of the clusters `systems` to their latest state partial, if a bucket hides the end of a log.
+pub fn tell_of_hidden_log(context: &Context, repository: &Repository, systems: BTreeSet<u64>) {
+    for system in systems {
+        let places = Place::all(repository.client(), context.interrupt_flag()).map_err(LockError::Store);
+        match places.and_then(|places| hidden_log::end(&places, repository, system)) {
+            Ok(None) => {}
+            Ok(Some(name)) => {
+                let text = format!(
+                    "the log of the cluster {system} went on to the segment {name}, but its end was deleted: the \
+                     newest transactions are missing; `lifeboat recover` brings them back"
+                );
+                context.skip(&Skipped { text, kind: ErrorKind::Partial });
+            }
+            // Nothing may keep the rest from being recovered.
+            Err(error) => context.output.warning(Failure::from(&error).message()),
+        }
+    }
 }
 
 /// The error for a lock command when no store has a lock policy.

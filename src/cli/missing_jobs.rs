@@ -40,7 +40,8 @@ pub fn missing(
             let is_shared = |other: &Snapshot| {
                 settings.host.is_none() && texts.get(&other.host).is_none_or(|other| other == text)
             };
-            let is_its = |one: &Snapshot| host_for_key(&one.host) == host_for_key(&host) || is_shared(one);
+            let is_it = |name: &str| host_for_key(name) == host_for_key(&host);
+            let is_its = |one: &Snapshot| is_it(&one.host) || is_it(one.current_host()) || is_shared(one);
             if !snapshot_list.snapshots.iter().any(|one| one.job.as_ref() == Some(job) && is_its(one)) {
                 let (why, problem) = match &settings.repository {
                     Some(other) => {

@@ -61,7 +61,7 @@ pub(super) fn follow(
     }
     let own = (report.host.as_str(), report.snapshot);
     let unlocked =
-        renew::after_backup(repository.client(), own, &report.live_packs, *windows, local, interrupt);
+        renew::relied_on(repository.client(), Some(own), &report.live_packs, *windows, local, interrupt);
     let figures = figures(&report, before, replicas.as_ref());
     Done { report, replicas, figures, warnings, unlocked }
 }

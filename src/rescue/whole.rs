@@ -24,7 +24,7 @@ pub fn name_of(snapshot: &Snapshot) -> String {
 
 /// Whether `name` matches the snapshot's job, host, machine or `HOST/JOB`.
 pub fn is_selected(name: &str, snapshot: &Snapshot) -> bool {
-    snapshot.host == name
+    snapshot.current_host() == name
         || host_of(snapshot) == name
         || snapshot.job.as_deref() == Some(name)
         || name_of(snapshot) == name

@@ -159,6 +159,28 @@ fn a_renamed_host_raises_no_alarm_and_its_snapshots_age_with_the_new_ones() {
 }
 
 #[test]
+fn a_renamed_host_is_rescued_with_the_jobs_that_have_not_run_since() {
+    let site = Site::new();
+    fs::create_dir(site.0.path("rare")).unwrap();
+    fs::write(site.0.path("rare/file"), "rare").unwrap();
+    site.configure("[job.files]\nsources = 'data'\n[job.rare]\nsources = 'rare'\n");
+    site.back_up(&[], "one", "old", "--host web1");
+    site.through(&[], "one", 0, "backup rare --host web1");
+    site.ends(0, "host rename web1 shop");
+    let rescued = |names: &str| {
+        let _ = fs::remove_dir_all(site.0.path("back"));
+        let warned = site.ends(0, &format!("rescue --target back{names}")).stderr;
+        let read = |dir| fs::read_to_string(site.0.path(format!("back{}/file", site.0.path(dir).display())));
+        (read("data").unwrap() + " " + &read("rare").unwrap(), warned.contains("was renamed"))
+    };
+    assert_eq!(rescued(" shop"), ("old rare".into(), false));
+    site.back_up(&[], "one", "new", "--host shop");
+    assert_eq!([" shop", ""].map(|names| rescued(names).0), ["new rare"; 2]);
+    assert_eq!(rescued(" web1"), ("old rare".into(), true));
+    assert!(site.ends(0, "drill shop").stdout.contains("shop/rare"));
+}
+
+#[test]
 fn a_record_in_the_folder_of_its_host_in_another_case_is_read() {
     let site = Site::new();
     site.back_up(&[], "one", "upper", "--host LAPTOP");
@@ -257,6 +279,11 @@ fn latest_of_another_host_comes_with_the_command_for_this_machine() {
     site.back_up(&[], "one", "theirs", "--host web1");
     let only = site.ends(0, &format!("cat latest:{}", site.0.path("data/only").display()));
     assert!(!only.stderr.contains("warning"), "{only:?}");
+    for line in
+        ["protect latest", "protect latest --release", "forget latest --dry-run", "diff latest~1 latest"]
+    {
+        assert!(site.ends(0, line).stderr.contains("this machine: lifeboat"), "{line}");
+    }
 }
 
 #[test]
@@ -278,6 +305,10 @@ fn a_quarter_of_the_files_that_turn_into_noise_behind_their_sizes_and_times_mark
     site.ends(0, "forget --keep-last 1 --prune");
     let oldest = site.ends(0, &format!("cat latest~2:{}", path(0).display()));
     assert_eq!(oldest.stdout, "a line of text\n".repeat(200));
+    let warned = site.ends(0, "rescue --target later").stderr;
+    let before = warned.split_once("an attack, add ").unwrap().1.lines().next().unwrap();
+    site.ends(0, &format!("rescue --target back {before}"));
+    assert_eq!(fs::read_to_string(site.0.path(format!("back{}", path(0).display()))).unwrap(), oldest.stdout);
     if are_there(&["faketime"]) {
         for (later, stays) in [("+29d", true), ("+31d", false)] {
             let run = site.through(&["faketime", "-f", later], "admin", 0, "forget --keep-last 1 --dry-run");

@@ -238,6 +238,37 @@ fn in_a_bucket(kind: ObjectKind, harm: Harm) {
     }
 }
 
+/// If the locks are called sound, it costs no more than a `repair` when those of all hidden versions run out.
+fn under_locks(kind: ObjectKind, harm: Harm) {
+    // The loss of a note silences no alarm, and a slot may have been deleted to remove it.
+    let is_let_go = harm == Harm::Hide && [ObjectKind::HostNote, ObjectKind::Slot].contains(&kind);
+    if kind.traits().locking == Locking::Never || matches!(harm, Harm::Lose | Harm::Plant) || is_let_go {
+        return;
+    }
+    let (site, fake, (objects, key)) = (Site::new(), Fake::locking(), prepare(kind, harm));
+    fake.list_in_pages_of(1000);
+    fake.bucket(|bucket| bucket.now = chrono::Utc::now().timestamp() - 3600);
+    objects.iter().for_each(|(name, body)| fake.put_behind(&format!("pre/fix/{name}"), body));
+    for name in objects.keys().filter(|name| name.strip_suffix(".spare").unwrap_or(name) == key) {
+        match harm {
+            Harm::Hide => fake.bucket(|bucket| bucket.delete(&format!("pre/fix/{name}"))),
+            _ => fake.put_behind(&format!("pre/fix/{name}"), JUNK),
+        }
+    }
+    site.configure(&format!("url = 's3://{}&lock=governance&lock-for=30d'", fake.url()));
+    let runs = ["extend", "audit"].map(|verb| site.run(&format!("lock {verb} --window 36500d")));
+    if runs.iter().any(|run| run.status == Some(0)) {
+        fake.bucket(|bucket| {
+            for versions in bucket.objects.values_mut() {
+                versions.retain(|one| one.body.is_some() && one.retention.is_some());
+            }
+            bucket.objects.retain(|_, versions| !versions.is_empty());
+        });
+        site.ok("repair");
+        assert_eq!(site.contents(""), *WHOLE, "{runs:?}");
+    }
+}
+
 fn on_replicas(kind: ObjectKind, harm: Harm) {
     let (site, (objects, key)) = (Site::new(), prepare(kind, harm));
     ["a", "b", "c"].iter().for_each(|name| site.fill(name, &objects));
@@ -332,6 +363,11 @@ fn for_each_kind_and_harm(play: fn(ObjectKind, Harm)) {
 #[test]
 fn whatever_happens_to_any_kind_in_a_bucket_is_undone_and_locked_again() {
     for_each_kind_and_harm(in_a_bucket);
+}
+
+#[test]
+fn whatever_hides_any_kind_no_locks_that_leave_it_out_are_called_sound() {
+    for_each_kind_and_harm(under_locks);
 }
 
 #[test]

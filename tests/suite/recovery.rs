@@ -9,7 +9,7 @@ use crate::cold::fake::Fake;
 use crate::kinds::EVERYTHING;
 use crate::program::{Run, finish};
 use crate::runbook::Site;
-use crate::world::assert_same;
+use crate::world::{assert_same, noise};
 
 /// A site whose repository is in a locked bucket.
 struct Locked {
@@ -199,8 +199,10 @@ fn a_rescue_takes_the_original_of_what_a_thief_has_rewritten_and_a_silenced_host
 fn a_displaced_repository_is_swept_only_on_request_and_then_not_called_back() {
     let locked = Locked::new();
     locked.back_up("precious");
+    let earlier = locked.keys("snapshots/").pop();
     locked.keys("").iter().for_each(|key| locked.fake.bucket(|bucket| bucket.delete(key)));
-    locked.fake.pass(40 * 86_400);
+    locked.fake.bucket(|bucket| bucket.objects.values_mut().flatten().for_each(|one| one.retention = None));
+    locked.fake.pass(60);
     let elsewhere = |line: &str| {
         let mut command = locked.command(line);
         command.env("LIFEBOAT_STATE_DIR", locked.site.path("other"));
@@ -208,16 +210,18 @@ fn a_displaced_repository_is_swept_only_on_request_and_then_not_called_back() {
     };
     let recipient = locked.identity("thief");
     assert_eq!(elsewhere(&format!("init --repo ./new --recipient {recipient}")).status, Some(0));
+    // Without any snapshot, all hidden data might be that of lost ones.
+    assert_eq!(elsewhere("backup source --repo ./new --identity thief").status, Some(0));
     for (key, body) in crate::kinds::objects_below(&locked.site.path("new")) {
         locked.fake.put_behind(&format!("pre/fix/{key}"), &body);
     }
     let refused = elsewhere("lock sweep --older-than 0s --identity thief");
     assert!(refused.status == Some(4) && refused.stderr.contains("--earlier-repositories"), "{refused:?}");
     let swept = elsewhere("lock sweep --older-than 0s --identity thief --earlier-repositories");
-    let has_snapshots =
-        locked.fake.bucket(|bucket| bucket.objects.keys().any(|key| key.contains("snapshots/")));
-    assert!(swept.status == Some(0) && !has_snapshots, "{swept:?}");
-    assert!(locked.ends(4, "recover --apply").stderr.contains("holds another repository"));
+    let is_left = locked.fake.bucket(|bucket| bucket.objects.contains_key(&earlier.unwrap()));
+    assert!(swept.status == Some(0) && !is_left, "{swept:?}");
+    let recovered = locked.ends(4, "recover --apply");
+    assert!(recovered.stderr.contains("holds another repository"), "{swept:?} {recovered:?}");
 }
 
 #[test]
@@ -260,6 +264,106 @@ fn a_database_is_recovered_from_a_wiped_bucket_as_it_was() {
     locked.wipe();
     assert_eq!(locked.ends(0, &format!("{line} --as-of {clean}")).stdout, planned);
     assert!(locked.ends(0, &format!("wal list --as-of {clean}")).stdout.contains("db1/main"));
+}
+
+#[test]
+fn the_hidden_end_of_a_log_fails_the_locks_and_a_recovery_to_the_latest_state() {
+    let locked = Locked::empty();
+    fs::copy(crate::releases::releases()[2].join("keys/restorer.txt"), locked.site.path("identity")).unwrap();
+    EVERYTHING.iter().for_each(|(key, body)| locked.fake.put_behind(&format!("pre/fix/{key}"), body));
+    let latest = "database restore main --host db1 --at latest --to then --dry-run";
+    let lines = ["lock extend", "lock audit", latest];
+    lines.iter().for_each(|line| drop(locked.ends(0, line)));
+    let last = locked.keys("/0000000100000000/").pop().unwrap();
+    locked.fake.bucket(|bucket| bucket.delete(&last));
+    for (line, status) in lines.into_iter().zip([5, 5, 3]) {
+        let run = locked.ends(status, line);
+        assert!((run.stdout + &run.stderr).contains("lifeboat recover"), "{line}");
+    }
+    locked.ends(0, "recover --apply");
+    let beyond =
+        format!("{}FF-0123456789abcdef0123456789abcdef-20-0", &last[..last.rfind('/').unwrap() + 23]);
+    locked.fake.put_behind(&beyond, b"pay up");
+    assert!(locked.ends(0, "recover --apply").stdout.contains("1 planted"));
+    lines.iter().for_each(|line| drop(locked.ends(0, line)));
+}
+
+#[test]
+fn a_copy_and_an_import_renew_the_locks_of_what_they_rely_on() {
+    let locked = Locked::new();
+    let url = format!("s3://{}&lock=governance&lock-for=30d", locked.fake.url());
+    locked.ends(0, &format!("init --repo ./first --like {url} --recipient {}", locked.identity("first.key")));
+    locked.ends(0, "backup source --repo ./first --identity first.key");
+    let mut tar = std::process::Command::new("tar");
+    assert!(
+        tar.args(["cf", "source.tar", "source"])
+            .current_dir(locked.site.path(""))
+            .status()
+            .unwrap()
+            .success()
+    );
+    let copy = format!("copy --repo ./first --identity first.key --to {url} --other-identity identity");
+    locked.ends(0, &copy);
+    for line in [copy.as_str(), "import tar source.tar"] {
+        locked
+            .fake
+            .bucket(|bucket| bucket.objects.values_mut().flatten().for_each(|one| one.retention = None));
+        locked.forget_all();
+        locked.ends(5, "lock audit");
+        locked.forget_all();
+        locked.ends(0, line);
+        locked.ends(0, "lock audit");
+    }
+}
+
+#[test]
+fn a_pack_that_was_replaced_for_good_is_found_by_the_proof() {
+    let locked = Locked::new();
+    fs::write(locked.site.path("source/large"), noise(200_000, 1)).unwrap();
+    locked.back_up("one");
+    locked.fake.bucket(|bucket| {
+        let bodies = bucket.objects.values_mut().flatten().filter_map(|one| one.body.as_mut());
+        let largest = bodies.max_by_key(|body| body.len()).unwrap();
+        *largest = noise(largest.len(), 2);
+    });
+    assert!(locked.ends(4, "recover --apply").stdout.contains("NOT EVERYTHING IS BACK"));
+}
+
+#[test]
+fn a_protected_snapshot_that_cannot_come_back_is_a_loss_unless_its_owner_gave_it_up() {
+    let locked = Locked::new();
+    let old = locked.back_up("one");
+    let packs = locked.keys("packs/");
+    fs::remove_dir_all(locked.site.path("source")).unwrap();
+    fs::create_dir(locked.site.path("source")).unwrap();
+    locked.back_up("two");
+    for line in
+        [format!("protect {old}"), format!("protect {old} --release"), format!("forget {old} --prune")]
+    {
+        locked.ends(0, &line);
+    }
+    let gone = packs.iter().find(|key| !locked.keys("packs/").contains(key)).unwrap();
+    locked.fake.bucket(|bucket| bucket.objects.remove(gone));
+    assert!(locked.ends(4, "recover --apply").stdout.contains("includes a protected one"));
+    locked.ends(0, &format!("recover --apply --as-of {}", locked.moment()));
+}
+
+#[test]
+fn what_was_published_and_the_keys_that_were_added_during_an_attack_are_named() {
+    let locked = Locked::new();
+    locked.back_up("one");
+    locked.ends(0, "config publish");
+    let recover = format!("recover --apply --as-of {}", locked.moment());
+    assert_eq!(locked.ends(0, &recover).stderr, "");
+    let file = locked.site.path("etc/lifeboat.toml");
+    fs::write(&file, fs::read_to_string(&file).unwrap() + "\n# thief\n").unwrap();
+    locked.ends(0, "config publish");
+    locked
+        .ends(0, &format!("key add --role restorer --label thief --recipient {}", locked.identity("thief")));
+    let warned = locked.ends(0, &recover).stderr;
+    assert!(warned.contains("lifeboat.toml@") && warned.contains("lifeboat bootstrap --as-of"), "{warned}");
+    locked.ends(0, warned.rsplit_once("did that: lifeboat ").unwrap().1.trim());
+    locked.ends(12, "snapshots --identity thief");
 }
 
 #[test]

@@ -13,6 +13,7 @@ use crate::cli::browsing::remember_met;
 use crate::cli::choosing::{FilterArgs, select};
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::locks;
 use crate::cli::notifying::{self, Activity};
 use crate::cli::secrets::OtherKeys;
 use crate::cli::values::parse_snapshot;
@@ -53,7 +54,8 @@ const SHOWN: usize = 10;
 /// incomplete one, which is forgotten there.
 ///
 /// The log of databases, the runbooks and the published configurations are copied too, so that `lifeboat
-/// bootstrap` works from the copy. At the end, the copies are read back from its store.
+/// bootstrap` works from the copy. At the end, the copies are read back from its store, and Object
+/// Locks there are renewed as after a backup.
 ///
 /// This needs a restorer's key for the source, and a maintainer's for the destination. Runbooks and
 /// configurations need a restorer's there too; without one, the exit status is 3.
@@ -167,6 +169,9 @@ fn copy(args: &Args, context: &Context) -> CommandResult {
     remember_met(context, &indexed);
     let state = if args.dry_run { None } else { catch_up::finish(&client, interrupt) };
     replicas::warn(context, &client, state.as_ref());
+    if !args.dry_run && result.is_ok() {
+        locks::renew(context, &target, context.other_repository(&args.to, &args.other)?.windows)?;
+    }
     // Report even after a failure, because some copies may have completed.
     let document = Document {
         schema: "lifeboat.copy/1",

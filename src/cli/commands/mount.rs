@@ -93,7 +93,8 @@ fn shown(args: &Args, context: &Context, indexed: &IndexedRepository) -> Result<
     };
     let reading =
         Reading { repository: indexed, monitor: &Silent, interrupt: context.interrupt()?, threads: 1 };
-    let snapshot = choosing::choose(context, &reading, &named.snapshot, &args.filter)?;
+    let snapshot =
+        choosing::choose_for(context, &reading, (&named.snapshot, named.path.as_deref()), &args.filter)?;
     let entry = named.path.as_ref().map(|path| followed(&reading, &snapshot, path)).transpose()?.flatten();
     Ok(Shown::One(Box::new(snapshot), entry.map(Box::new)))
 }

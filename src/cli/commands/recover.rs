@@ -1,5 +1,6 @@
 //! `lifeboat recover`: brings a repository back from the versions in its bucket, and proves the result.
 
+mod remains;
 mod show;
 
 use crate::base::error_kind::ErrorKind;
@@ -17,9 +18,7 @@ use crate::maintain::recover::plan::Plan;
 use crate::maintain::recover::proof::Proof;
 use crate::maintain::recover::survey::{Opener as _, Survey, Unopened};
 use crate::maintain::recover::{RecoverError, Request};
-use crate::repo::hosts::members::Notes;
-use crate::repo::hosts::notes::{self, Deed};
-use crate::repo::open::Repository;
+
 use crate::repo::open::stores::{Expect, connect};
 use crate::store::client::Client;
 use crate::store::past::at;
@@ -139,7 +138,8 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             if args.to.is_none() && !plan.revival.is_empty() {
                 opening::refuse_single_replica(context, None, "bringing snapshots back")?;
             }
-            finish(context, &plan, &stranger, client, &working).unwrap_or_else(Ending::Stopped)
+            finish(context, (&plan, report.time()), &stranger, client, &working)
+                .unwrap_or_else(Ending::Stopped)
         }
         (result, Some(why)) => {
             warn_of_key(context, why);
@@ -246,10 +246,11 @@ fn lock_again(context: &Context, place: &Place, done: &Recovered, working: &lock
     }
 }
 
-/// Signs what has to be signed in the repository at `client`, and looks at the result.
+/// Signs what has to be signed in the repository at `client`, and looks at the result. The attack came after
+/// the time `clean`.
 fn finish(
     context: &Context,
-    plan: &Plan,
+    (plan, clean): (&Plan, Timestamp),
     stranger: &Stranger<'_>,
     client: Client,
     working: &lock::Context<'_>,
@@ -267,7 +268,7 @@ fn finish(
             .warning(&format!("key slot {slot} has missed a rotation; replace it with `lifeboat key add`"));
     }
     if !plan.is_empty() || context.global.as_of.is_some() {
-        warn_of_silenced(context, plan, &repository)?;
+        remains::warn(context, &plan.history, &repository, clean)?;
     }
     let indexed = repository.load_index()?;
     let proof = Proof::of(plan, &indexed, SystemClock.now(), working)?;
@@ -276,23 +277,6 @@ fn finish(
     }
     let is_thin = proof.report.findings.iter().any(|one| one.code.ends_with("-thin"));
     Ok(Ending::Proven { is_behind: is_thin || !client.away().is_empty(), proof: Box::new(proof) })
-}
-
-/// A retirement or a pause destroys nothing, so it stays. But a thief's would keep the alarms silent.
-fn warn_of_silenced(context: &Context, plan: &Plan, repository: &Repository) -> Result<(), Failure> {
-    let all = Notes::read(repository)?.valid;
-    for note in notes::current(&all, &Default::default()).0 {
-        let is_since = |time| plan.history.created(&note.key).is_none_or(|stored| stored > time);
-        let is_silent =
-            note.body.mark().is_some_and(|mark| mark.deed != Deed::Resume && mark.renamed_to.is_none());
-        if is_silent && context.global.as_of.is_none_or(is_since) {
-            let host = escape::text(&note.host);
-            context.output.warning(&format!(
-                "{host} was retired or paused, and raises no alarms; if a thief did that: lifeboat host resume {host}"
-            ));
-        }
-    }
-    Ok(())
 }
 
 fn warn_of_key(context: &Context, why: Unopened<Failure>) {

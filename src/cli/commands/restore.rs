@@ -271,10 +271,12 @@ fn restore(args: &Args, context: &Context) -> CommandResult {
     repository.keyring().need(Role::Restorer, "restoring files")?;
     let indexed = repository.load_index()?;
     let reading = Reading { repository: &indexed, monitor: &Silent, interrupt, threads: 1 };
-    let choose = if args.in_place { choosing::choose_own } else { choosing::choose };
-    let snapshot = choose(context, &reading, &args.snapshot.snapshot, &args.filter)?;
-    let chosen = (&snapshot, args.snapshot.path.as_deref());
-    choosing::warn_of_other_host(context, &reading, (&args.snapshot.snapshot, &args.filter), chosen)?;
+    let (name, path) = (&args.snapshot.snapshot, args.snapshot.path.as_deref());
+    let snapshot = if args.in_place {
+        choosing::choose_own(context, &reading, name, &args.filter)?
+    } else {
+        choosing::choose_for(context, &reading, (name, path), &args.filter)?
+    };
     if let Some(to) = &args.to_device {
         return device::run(args, context, &reading, &snapshot, to);
     }

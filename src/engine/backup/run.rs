@@ -437,6 +437,7 @@ impl Run<'_> {
             follows_loss: false,
             machine: self.indexed.repository().machine(started),
             twin: None,
+            renamed_to: None,
         }
     }
 }

@@ -202,6 +202,7 @@ impl Fixture {
             follows_loss: false,
             machine: None,
             twin: None,
+            renamed_to: None,
             dating: Default::default(),
         };
         let hash = session.commit(&self.keyring, &snapshot).unwrap();

@@ -5,6 +5,7 @@ pub mod chain;
 pub mod choose;
 pub mod clock;
 pub mod made;
+pub mod mass_change;
 pub mod remembered;
 pub mod session;
 pub mod twins;
@@ -114,12 +115,20 @@ pub struct Snapshot {
     /// The machine's short name, if several machines share its host name. Not part of the record.
     #[serde(skip)]
     pub twin: Option<String>,
+    /// The name that its host has been given since, where a command goes by that. Not part of the record.
+    #[serde(skip)]
+    pub renamed_to: Option<String>,
     /// The key that signed the record; set when decoding. Not part of the record.
     #[serde(skip)]
     pub signer: Option<Certificate>,
 }
 
 impl Snapshot {
+    /// Its host, by the name that this has now.
+    pub fn current_host(&self) -> &str {
+        self.renamed_to.as_deref().unwrap_or(&self.host)
+    }
+
     /// The paths of `sources`, which the record holds in escaped form.
     pub fn source_paths(&self) -> Vec<PathBuf> {
         self.sources.iter().map(|shown| from_shown(shown)).collect()

@@ -9,6 +9,7 @@ use crate::browse::reading::Reading;
 use crate::cli::choosing::own_hosts;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
+use crate::cli::locks;
 use crate::plan::recovery::{self, Wanted};
 use crate::plan::safeguards::Safeguards;
 use crate::repo::snapshot::Snapshot;
@@ -96,22 +97,21 @@ impl MomentArgs {
         Ok(Some((base.snapshot.clone(), stop)))
     }
 
-    /// `latest` must not pass in silence over segments that the original, if it is on this machine, has
-    /// finished and the repository lacks. That is refused if the original is to be replaced.
-    pub fn mind_original(
+    /// `latest` must not pass in silence over segments that a bucket hides, or that the original, if it is on this
+    /// machine, has finished and the repository lacks. The latter is refused if the original is to be replaced.
+    pub fn mind_later_segments(
         &self,
         reading: &Reading<'_>,
         target: &Target,
         dump: &Attachment,
         context: &Context,
     ) -> Result<(), Failure> {
-        let (Some(recovery), Some(data)) = (&target.recovery, dump.details.get("data_directory")) else {
+        let Some(recovery) = target.recovery.as_ref().filter(|_| self.at == Some(Moment::Latest)) else {
             return Ok(());
         };
-        if self.at != Some(Moment::Latest) {
-            return Ok(());
-        }
         let stretch = &recovery.stop.stretch;
+        locks::tell_of_hidden_log(context, reading.repository.repository(), [stretch.system].into());
+        let Some(data) = dump.details.get("data_directory") else { return Ok(()) };
         let from = (stretch.timeline, stretch.to);
         let later = marked(Path::new(data), stretch.system, from, &[".ready", ".done"]);
         // Those of a later timeline are no part of one that was asked for.

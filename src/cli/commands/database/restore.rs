@@ -188,7 +188,7 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
         context.output.warn(&format!("nothing can be compared: {}", escape::lines(failure.message())));
     }
     let target = moment::aim(target(args, &snapshot, attachment)?, stop, (&snapshot, attachment), context)?;
-    args.moment.mind_original(&reading, &target, attachment, context)?;
+    args.moment.mind_later_segments(&reading, &target, attachment, context)?;
     let actions = restore::actions(attachment, manifest.as_ref(), &target)
         .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
     let id = snapshot.id.short();

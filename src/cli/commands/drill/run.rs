@@ -6,6 +6,7 @@ use std::time::Instant;
 use crate::base::hex;
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
+use crate::cli::choosing::follow_renames;
 use crate::cli::commands::drill::RunArgs;
 use crate::cli::commands::drill::finish::{begun, keep, record_and_notify};
 use crate::cli::commands::drill::fleet::Others;
@@ -154,7 +155,10 @@ fn subjects(
     repository: &Repository,
     others: &Others,
 ) -> Result<(Vec<Subject>, Vec<Missing>), Failure> {
-    let snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
+    let mut snapshot_list = SnapshotList::read(repository.client(), repository.keyring())?;
+    if !args.names.is_empty() {
+        follow_renames(context, repository, &mut snapshot_list, &args.names);
+    }
     if let Some(damage) = snapshot_list.damage(|_| true) {
         context.skip(&damage);
     }

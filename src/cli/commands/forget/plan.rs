@@ -7,6 +7,7 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::cli::choosing::own_host;
+use crate::cli::choosing::{FilterArgs, shares_source, warn_of_other_host};
 use crate::cli::commands::forget::Args;
 use crate::cli::commands::forget::fleet::Others;
 use crate::cli::context::Context;
@@ -185,7 +186,7 @@ pub fn plan(
     context: &Context,
 ) -> Result<Plan, Failure> {
     if matches!(wanted, Wanted::Snapshots) {
-        return Ok(Plan { groups: named(args, repository, protected, now)?, ..Plan::default() });
+        return Ok(Plan { groups: named(context, args, repository, protected, now)?, ..Plan::default() });
     }
     if let Wanted::Jobs(jobs) = wanted
         && args.policy.policy().is_empty()
@@ -321,6 +322,7 @@ fn policy(typed: &RetentionSettings, configured: Option<&RetentionSettings>) -> 
 
 /// Plans forgetting the named snapshots. An unreadable snapshot must be named by its full id.
 fn named(
+    context: &Context,
     args: &Args,
     repository: &Repository,
     protected: &HashSet<SnapshotId>,
@@ -357,6 +359,8 @@ fn named(
             }
             (Err(error), _) => return Err(error.into()),
         };
+        let has_it = |one: &snapshot::Snapshot| shares_source(one, &found);
+        warn_of_other_host(context, repository, (&parsed, &FilterArgs::default()), &found, has_it)?;
         refuse_protected(found.id, found.id.short())?;
         let verdicts = vec![Verdict { id: found.id, is_forgotten: true, why: "named".into() }];
         let (job, host, sources) = (found.job.clone(), found.host.clone(), found.sources.clone());

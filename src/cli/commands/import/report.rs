@@ -6,9 +6,10 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::time::Timestamp;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
+use crate::cli::locks;
 use crate::cli::replicas;
 use crate::remake::import::{self, Fate};
-use crate::store::client::Client;
+use crate::repo::open::Repository;
 use crate::text::{escape, format};
 
 /// Maximum number of lost paths printed per snapshot.
@@ -74,7 +75,7 @@ impl Report {
     }
 
     /// Prints the summary. `client` is that of the repository which was imported into.
-    pub fn finish(&self, context: &Context, client: &Client) -> CommandResult {
+    pub fn finish(&self, context: &Context, repository: &Repository) -> CommandResult {
         let Self { from, dry_run, read_bytes, rows } = self;
         let incomplete = rows.iter().filter(|row| row.outcome.lost.count > 0).count() as u64;
         let document = object! { schema: "lifeboat.import/1", from, dry_run, read_bytes, snapshots: rows };
@@ -96,7 +97,11 @@ impl Report {
                 "no retention policy forgets imported snapshots, except with `lifeboat forget --imported`",
             );
         }
-        let ended = if *dry_run { Outcome::Done } else { replicas::ended(context, client) };
+        let mut ended = Outcome::Done;
+        if !*dry_run {
+            locks::renew(context, repository, context.repository(None)?.windows)?;
+            ended = replicas::ended(context, repository.client());
+        }
         Ok(match incomplete {
             0 => ended,
             _ if rows.iter().any(|row| row.outcome.is_damaged) => {

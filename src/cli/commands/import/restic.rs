@@ -125,7 +125,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let chosen = choose(args, &listing)?;
     let progress = context.output.progress();
     let remaking = remake::Context { monitor: &progress, clock: &SystemClock, threads: parallel::workers(0) };
-    let client = target.client().clone();
+
     let mut importer = Importer::new(&files, &listing.snapshots, target.clone(), &remaking, interrupt)?;
     importer.heals = !args.dry_run && has_losses(&importer, &target)?;
     let mut report =
@@ -150,7 +150,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     finished?;
     add_unreadable(args, context, &listing, &mut report)?;
     report.read_bytes = Some(importer.read_bytes());
-    let ended = report.finish(context, &client)?;
+    let ended = report.finish(context, &target)?;
     if importer.heals {
         if has_losses(&importer, &target)? {
             let text = "this repository has lost data that the import cannot replace; keep restic's for now";

@@ -72,7 +72,7 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
     let archive = Archive { name, top, host, tags: args.tag.clone(), time: args.time.or(written) };
     let interrupt = context.interrupt()?;
     let target = opening::able(context, None, Role::Maintainer, "importing snapshots")?;
-    let (client, progress) = (target.client().clone(), context.output.progress());
+    let progress = context.output.progress();
     let remaking = remake::Context { monitor: &progress, clock: &SystemClock, threads: parallel::workers(0) };
     let mut was_read = false;
     let open = || -> io::Result<Box<dyn Read>> {
@@ -87,13 +87,13 @@ pub fn run(args: &Args, context: &Context) -> CommandResult {
             Box::new(File::open(&args.file)?)
         })
     };
-    let (outcome, time) = import(target, &archive, open, &remaking, interrupt)?;
+    let (outcome, time) = import(target.clone(), &archive, open, &remaking, interrupt)?;
     progress.finish();
     let Archive { name, host, .. } = archive;
     let title = format!("{name} as of {host}, {}", format::timestamp(time));
     let mut report = Report { from: name.clone(), dry_run: false, read_bytes: None, rows: Vec::new() };
     report.add(context, Row { name, host: Some(host), time: Some(time), outcome, title })?;
-    report.finish(context, &client)
+    report.finish(context, &target)
 }
 
 /// When `file` was written; `None` for a pipe or a tape.

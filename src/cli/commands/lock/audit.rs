@@ -37,9 +37,8 @@ pub fn run(args: &AuditArgs, context: &Context, activity: &mut Activity) -> Comm
     let census = take::now(&repository)?;
     let kept = Kept::of(&census, SystemClock.now());
     let indexed = lock::load_index(repository)?;
-    let (keep_evidence, keyring) =
-        (locks::ages(None, &choice, &places).evidence, indexed.repository().keyring());
-    let question = Question { within, keep_evidence, judge: Some((keyring, &kept)) };
+    let keep_evidence = locks::ages(None, &choice, &places).evidence;
+    let question = Question { within, keep_evidence, judge: Some((indexed.repository(), &kept)) };
     let progress = context.output.progress();
     let locking = lock::Context { monitor: &progress, interrupt };
     let audits: Vec<PlaceAudit> = References::of(
@@ -144,7 +143,7 @@ fn describe_audit(context: &Context, audit: &PlaceAudit, within: Duration) -> St
             let records = audit.records.losing + audit.records.uncovered;
             let of = format::counted(audit.records.objects, "record", "records");
             let text = format!(
-                "{} of {of} (runbooks, evidence, decisions) not locked for {asked}",
+                "{} of {of} (runbooks, evidence, decisions, logs) not locked for {asked}",
                 format::count(records)
             );
             format!("{snapshots} locked; {}", style.red(&text))

@@ -20,7 +20,7 @@ use crate::maintain::lock::versions::{self, HiddenObjects};
 use crate::maintain::lock::{self, LockError, Place, scope};
 use crate::repo::census::kept::Kept;
 use crate::repo::census::take;
-use crate::repo::keys::keyring::Keyring;
+use crate::repo::open::Repository;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::parse_key;
 use crate::store::key::Key;
@@ -66,7 +66,7 @@ pub fn run(args: &ExtendArgs, context: &Context, found: &mut String) -> CommandR
     let (mut wanted, mut unreadable) = wanted(&indexed, chosen, &renewing)?;
     unreadable.extend(failed);
     wanted.keep_evidence = locks::ages(None, &choice, &places).evidence;
-    wanted.judge = census.as_ref().map(|(kept, _)| (indexed.repository().keyring(), kept));
+    wanted.judge = census.as_ref().map(|(kept, _)| (indexed.repository(), kept));
     let rows =
         locking.iter().map(|(place, policy)| renew(args, context, (place, policy), &wanted, &renewing));
     let rows = rows.collect::<Result<Vec<Row>, LockError>>()?;
@@ -133,7 +133,7 @@ struct Wanted<'a> {
     /// `None` for all.
     snapshots: Option<HashSet<SnapshotId>>,
     keep_evidence: Duration,
-    judge: Option<(&'a Keyring, &'a Kept)>,
+    judge: Option<(&'a Repository, &'a Kept)>,
 }
 
 fn renew(

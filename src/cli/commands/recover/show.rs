@@ -89,15 +89,17 @@ impl Report<'_> {
         }
     }
 
-    /// Without `--as-of`, a snapshot whose data is gone may have been pruned on purpose, but not every one.
+    /// Without `--as-of`, a snapshot whose data is gone may have been pruned on purpose. That is not assumed
+    /// of a protected one, nor of every one.
     fn has_lost(&self, proof: &Proof) -> bool {
         let is_record = |stack: &Stack| stack.key().kind() == ObjectKind::Snapshot;
         !self.plan.revival.broken.is_empty() && self.as_of.is_some()
+            || self.plan.revival.has_broken_protected
             || proof.snapshots == 0 && self.plan.history.stacks().any(is_record)
     }
 
     /// `--as-of`, or else the last second before anything happened that is undone.
-    fn time(&self) -> Timestamp {
+    pub fn time(&self) -> Timestamp {
         let changes = self.chosen.iter().flat_map(|at| self.plan.steps(*at)).map(|(stack, _)| stack.since());
         let first = changes.chain(self.plan.revival.revived.iter().filter_map(|one| one.since)).min();
         self.as_of
@@ -252,6 +254,11 @@ impl Report<'_> {
                 let count = format::counted(all.len() as u64, "forgotten snapshot", "forgotten snapshots");
                 text.push_str(&format!("{count} {what}:\n{}", list(all.iter().map(line), shown)));
             }
+        }
+        if revival.has_broken_protected && self.as_of.is_none() {
+            text.push_str(
+                "that includes a protected one; if you gave it up yourself, name a later time with --as-of\n",
+            );
         }
         if !revival.protections.is_empty() {
             let count = format::counted(revival.protections.len() as u64, "snapshot", "snapshots");

@@ -8,17 +8,20 @@ use crate::base::error_kind::ErrorKind;
 use crate::base::moment;
 use crate::base::time::Clock as _;
 use crate::base::time::Timestamp;
-use crate::cli::choosing::own_host;
+use crate::cli::choosing::{follow_renames, own_host};
 use crate::cli::commands::rescue::Args;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
+use crate::cli::locks;
 use crate::cli::missing_jobs::{Missing, is_named, missing};
 use crate::repo::open::Repository;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::choose::describe;
 use crate::repo::snapshot::choose::{Skipped, misdating, series};
 use crate::repo::snapshot::choose::{SnapshotList, host_of};
+use crate::repo::snapshot::mass_change;
 use crate::repo::snapshot::twins;
+use crate::repo::wal::base::Span;
 use crate::rescue::context::root_of;
 use crate::rescue::error::RescueError;
 use crate::rescue::state::Rescue;
@@ -51,6 +54,8 @@ pub fn ask(
     if let Some(damage) = snapshot_list.damage(|_| true) {
         context.skip(&damage);
     }
+    let named = begun.map_or(&args.names, |rescue| &rescue.names);
+    follow_renames(context, repository, &mut snapshot_list, named);
     let typed =
         args.before.as_ref().map(|text| moment::parse(text, now).map_err(Failure::usage)).transpose()?;
     let mut doubts = Vec::new();
@@ -58,7 +63,7 @@ pub fn ask(
         snapshot_list.read_dates(repository.client(), repository.keyring())?;
         doubts = leave_later(&mut snapshot_list, time);
     }
-    let tell = |names: &[String]| {
+    let tell = |names: &[String], snapshot_list: &SnapshotList| {
         let is_asked = |one: &Snapshot| names.is_empty() || names.iter().any(|name| is_selected(name, one));
         for Doubt { text, has_earlier, .. } in doubts.iter().filter(|doubt| is_asked(&doubt.snapshot)) {
             if *has_earlier {
@@ -67,6 +72,13 @@ pub fn ask(
                 context.skip(&Skipped { text: text.clone(), kind: ErrorKind::Partial });
             }
         }
+        let mut newest = snapshot_list.newest_of_each(now);
+        newest.retain(|one| is_asked(one));
+        newest.iter().for_each(|one| warn_of_mass_change(context, snapshot_list, one, now));
+        if args.before.is_none() && begun.is_none_or(|rescue| rescue.before.is_none()) {
+            let bases = Span::all(newest).into_iter().filter(|base| base.window.is_some());
+            locks::tell_of_hidden_log(context, repository, bases.map(|base| base.system).collect());
+        }
     };
     snapshot_list.wrong_dates(now).iter().for_each(|warning| context.output.warn(warning));
     if let Some(rescue) = begun {
@@ -74,7 +86,7 @@ pub fn ask(
         // Disambiguate the hosts again, so that they get the same names as when the rescue began.
         twins::distinguish(snapshot_list.snapshots.iter_mut());
         let (names, target) = (rescue.names.clone(), rescue.target.clone());
-        tell(&names);
+        tell(&names, &snapshot_list);
         let missing = missing_of(&names, context, repository, &snapshot_list)?;
         return Ok(Asked { snapshot_list, missing, names, target });
     }
@@ -131,9 +143,23 @@ pub fn ask(
             "imported snapshots are passed over where a host has its own; `lifeboat restore` reads them",
         );
     }
-    tell(&names);
+    tell(&names, &snapshot_list);
     let missing = missing_of(&names, context, repository, &snapshot_list)?;
     Ok(Asked { snapshot_list, missing, names, target })
+}
+
+/// A snapshot from after a mass change may hold what an intruder has encrypted.
+fn warn_of_mass_change(context: &Context, snapshot_list: &SnapshotList, newest: &Snapshot, now: Timestamp) {
+    let job = series(newest);
+    let own: Vec<&Snapshot> = snapshot_list.snapshots.iter().filter(|one| series(one) == job).collect();
+    if let Some([before, marked]) = mass_change::recent(&own, now).next_back() {
+        let time = before.finished.max(Timestamp { seconds: marked.time.seconds - 1, nanos: 0 });
+        context.output.warning(&format!(
+            "{}, shows a mass change; if that was an attack, add --before {}",
+            escape::text(&describe(marked)),
+            format::rfc3339(time)
+        ));
+    }
 }
 
 /// A job's newest snapshot until the time of `--before`, if the evidence speaks against its date.

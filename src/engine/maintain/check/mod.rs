@@ -67,6 +67,8 @@ pub struct CheckOptions {
     pub is_shard: bool,
     /// Read the evidence of runs and drills, even if not all packs are read.
     pub reads_evidence: bool,
+    /// With [`ReadData::Damaged`]: also read the packs whose header or directory is damaged.
+    pub opens_packs: bool,
     /// Replace no bad copies of packs beforehand.
     pub is_dry_run: bool,
 }

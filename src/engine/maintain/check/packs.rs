@@ -31,6 +31,7 @@ use crate::pack::directory::{Block, Directory, TRAILER_BYTES, Trailer};
 use crate::pack::reader::pack_key;
 use crate::repo::read::damage::{WHOLE, part_of_block, part_of_chunk};
 use crate::repo::read::verified::VerifiedPacks;
+use crate::repo::read::{ReadError, pack_error};
 use crate::repo::remedy::Remedy;
 use crate::store::archive::Warmth;
 use crate::store::error::StoreError;
@@ -110,7 +111,9 @@ pub fn read_packs(
     let mut chosen = selection::choose(context, options, listing, verified);
     chosen.retain(|pack| damage.of_pack(&pack.name).is_none());
     if options.read_data == ReadData::Damaged {
-        chosen.retain(|pack| context.repository.damage().packs.contains_key(&pack.name));
+        let unopened = if options.opens_packs { unopened(context, &chosen)? } else { BTreeSet::new() };
+        let known = &context.repository.damage().packs;
+        chosen.retain(|pack| known.contains_key(&pack.name) || unopened.contains(&pack.name));
         if chosen.is_empty() {
             return Ok(VerifiedPacks::default());
         }
@@ -169,6 +172,30 @@ pub fn read_packs(
     let (findings, .., sound, outcome) = results.into_inner().unwrap_or_else(PoisonError::into_inner);
     vouching.finish(context, findings);
     outcome.map(|()| sound)
+}
+
+/// Those of `packs` whose header or directory is damaged, as in one that was replaced. Packs that are in cold
+/// storage, or that this key cannot open, are passed over.
+fn unopened(context: &Context<'_>, packs: &[PackRow]) -> Result<BTreeSet<PackName>, CheckError> {
+    let repository = context.repository;
+    context.monitor.event(Event::Total { files: packs.len() as u64, bytes: 0 });
+    let open = |pack: &PackRow| {
+        let reader = repository.pack_reader(&pack.name, pack.kind, pack.sealed_len)?;
+        let directory = reader.read_directory(&mut |range| repository.fetch(&pack.name, range));
+        directory.map(drop).map_err(|error| pack_error(pack.name, error))
+    };
+    let found = parallel::try_map(repository.repository().client().at_once(packs.len()), packs, |pack| {
+        context.check()?;
+        context.monitor.event(Event::Advance { files: 1, bytes: 0 });
+        match open(pack) {
+            Ok(()) | Err(ReadError::Key(_) | ReadError::Fetch { source: StoreError::Cold { .. }, .. }) => {
+                Ok(None)
+            }
+            Err(error) if error.kind() == ErrorKind::Damage => Ok(Some(pack.name)),
+            Err(error) => Err(CheckError::Read(error)),
+        }
+    })?;
+    Ok(found.into_iter().flatten().collect())
 }
 
 impl Read {
@@ -412,7 +439,7 @@ fn check_blocks(
 }
 
 fn new_decompressor() -> Result<Decompressor, CheckError> {
-    Decompressor::new().map_err(|error| CheckError::Read(crate::repo::read::ReadError::Setup(error)))
+    Decompressor::new().map_err(|error| CheckError::Read(ReadError::Setup(error)))
 }
 
 fn check_chunks(context: &Context<'_>, kind: ChunkKind, block: &Block, raw: &[u8], read: &mut Read) {

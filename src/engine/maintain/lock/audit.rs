@@ -15,7 +15,7 @@ use crate::maintain::lock::versions::HiddenObjects;
 use crate::maintain::lock::{Context, LockError, Place, for_all, scope};
 use crate::pack::reader::pack_key;
 use crate::repo::census::kept::Kept;
-use crate::repo::keys::keyring::Keyring;
+use crate::repo::open::Repository;
 use crate::repo::snapshot::object_key;
 use crate::store::error::StoreError;
 use crate::store::key::Key;
@@ -98,6 +98,7 @@ pub struct PlaceAudit {
 }
 
 /// The locks of runbooks, of evidence that must be kept, and of the records of decisions, collections and hosts.
+/// Hidden files of a log count here too.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 pub struct RecordCover {
     pub objects: u64,
@@ -126,7 +127,7 @@ pub struct Question<'a> {
     /// Evidence younger than this must be kept.
     pub keep_evidence: Duration,
     /// What reads the records that were hidden or replaced.
-    pub judge: Option<(&'a Keyring, &'a Kept)>,
+    pub judge: Option<(&'a Repository, &'a Kept)>,
 }
 
 /// Audits one store and updates `ledger`, removing the entries of unlocked objects.

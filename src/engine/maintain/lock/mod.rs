@@ -13,6 +13,7 @@ pub mod audit;
 pub mod chosen;
 pub mod contents;
 pub mod extend;
+pub mod hidden_log;
 pub mod ledger;
 pub mod references;
 pub mod renew;
@@ -27,6 +28,7 @@ use crate::repo::read::{IndexedRepository, ReadError};
 use crate::repo::snapshot::SnapshotError;
 use crate::repo::snapshot::session::SessionError;
 use crate::repo::validity::epoch_store;
+use crate::repo::wal::error::WalError;
 use crate::store::client::Client;
 use crate::store::error::StoreError;
 use crate::store::vault::{LockPolicy, Vault};
@@ -81,6 +83,8 @@ pub enum LockError {
     Store(#[source] StoreError),
     #[error(transparent)]
     Snapshot(#[from] SnapshotError),
+    #[error(transparent)]
+    Log(#[from] WalError),
     /// Trees cannot be read, for a reason other than damage.
     #[error("cannot determine which objects the snapshots need")]
     Read(#[source] ReadError),
@@ -93,6 +97,7 @@ impl LockError {
         match self {
             LockError::Store(error) => error.kind(),
             LockError::Snapshot(error) => error.kind(),
+            LockError::Log(error) => error.kind(),
             LockError::Read(error) => error.kind(),
             LockError::Interrupted => ErrorKind::Interrupted,
         }

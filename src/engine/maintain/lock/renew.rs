@@ -1,4 +1,4 @@
-//! Renews locks after a backup, with no more than a writer's key.
+//! Renews locks after a backup, a copy or an import, with no more than a writer's key.
 
 use crate::base::error_kind::chain;
 use crate::base::ids::{PackName, SnapshotId};
@@ -29,10 +29,11 @@ impl Unlocked {
     }
 }
 
-/// Renews the locks of everything that the snapshot `own` may rely on, in each store that locks objects.
-pub fn after_backup(
+/// Renews the locks of everything that new snapshots may rely on, in each store that locks objects. The lock of
+/// the snapshot `own` is read back.
+pub fn relied_on(
     client: &Client,
-    own: (&str, SnapshotId),
+    own: Option<(&str, SnapshotId)>,
     packs: &[PackName],
     windows: Windows,
     local: &LocalPaths,
@@ -59,14 +60,14 @@ pub fn after_backup(
 
 fn renew(
     (place, policy): (&Place, &LockPolicy),
-    (host, id): (&str, SnapshotId),
+    own: Option<(&str, SnapshotId)>,
     packs: &[PackName],
     ages: Ages,
     ledger: &mut Ledger,
     context: &Context<'_>,
 ) -> Result<Vec<ObjectFailure>, LockError> {
     let now = SystemClock.now();
-    let own = object_key(host, &id).map_err(LockError::Store)?;
+    let own = own.map(|(host, id)| object_key(host, &id)).transpose().map_err(LockError::Store)?;
     let mut keys = scope::common(place)?;
     keys.extend(scope::all_snapshots(place)?);
     keys.extend(scope::records(place, ages.evidence, now)?);
@@ -74,9 +75,15 @@ fn renew(
     let plan = extend::plan(place, policy, &keys, ledger, now, context)?;
     let mut troubles = extend::execute(place, &plan, ledger, context)?.troubles;
     // A collection may have deleted what was listed.
-    troubles.retain(|one| !one.is_gone || one.key == own.as_str() || pack_name(&one.key).is_some());
+    troubles.retain(|one| {
+        !one.is_gone
+            || own.as_ref().is_some_and(|own| one.key == own.as_str())
+            || pack_name(&one.key).is_some()
+    });
     // Always read one lock back, because a server may accept retention settings and then drop them.
-    if matches!(place.client.finish(place.vault()?.retention(&own, None)), Ok(None)) {
+    if let Some(own) = own
+        && matches!(place.client.finish(place.vault()?.retention(&own, None)), Ok(None))
+    {
         let why = "the server accepted its lock but did not keep it; see `lifeboat store probe`";
         troubles.push(ObjectFailure::new(own.as_str(), why));
     }

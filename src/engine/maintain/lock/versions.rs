@@ -10,11 +10,11 @@ use crate::base::ids::SnapshotId;
 use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::maintain::lock::extend::ObjectFailure;
-use crate::maintain::lock::{LockError, Place, contents};
+use crate::maintain::lock::{LockError, Place, contents, hidden_log};
 use crate::repo::census::kept::Kept;
-use crate::repo::keys::keyring::Keyring;
 use crate::repo::objects::copies::{Verdict, verdict};
 use crate::repo::objects::spare;
+use crate::repo::open::Repository;
 use crate::repo::read::verified;
 use crate::repo::snapshot::parse_key;
 use crate::repo::validity::forget::{self, Decision, DecisionKind, Decisions};
@@ -22,7 +22,7 @@ use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::store::past::by_key;
-use crate::store::vault::Vault;
+
 use crate::store::vault::{ObjectVersion, is_locked_kind};
 use crate::sys::parallel;
 
@@ -59,37 +59,29 @@ pub fn is_deleted_record(versions: &[ObjectVersion], since: Timestamp) -> bool {
 pub struct HiddenObjects {
     /// Write-once objects that were overwritten.
     pub overwritten: BTreeSet<String>,
-    /// Deleted runbooks and evidence, and protections that nobody has ended.
+    /// Deleted runbooks and evidence, protections that nobody has ended, and needed files of a log.
     pub deleted: BTreeSet<String>,
 }
 
 impl HiddenObjects {
     /// Examines `place`, ignoring evidence older than `since`. Finds nothing if versions cannot be listed.
-    /// Without a maintainer's `judge`, it cannot read decisions.
-    pub fn of(place: &Place, since: Timestamp, judge: Option<(&Keyring, &Kept)>) -> Result<Self, LockError> {
+    /// Without a maintainer's `judge`, it cannot tell which decisions and files of a log matter.
+    pub fn of(
+        place: &Place,
+        since: Timestamp,
+        judge: Option<(&Repository, &Kept)>,
+    ) -> Result<Self, LockError> {
         let all = listed(place, "")?.unwrap_or_default();
-        let mut struck = Self::default();
+        let (mut struck, keyring) = (Self::default(), judge.map(|(repository, _)| repository.keyring()));
         // A name that several hosts may want can have been taken by junk at first, which `recover` has removed.
         let is_valid = |key: &Key| {
             let body =
                 key.is_contested().then(|| place.client.get_bounded(key, limits::SEGMENT_MAX_BYTES).ok());
-            let judged = judge.zip(body.flatten());
-            judged
-                .is_some_and(|((keyring, _), body)| verdict(keyring, &|_| None, key, &body) == Verdict::Good)
+            let judged = keyring.zip(body.flatten());
+            judged.is_some_and(|(keyring, body)| verdict(keyring, &|_| None, key, &body) == Verdict::Good)
         };
-        // What `recover` has hidden, because it was planted, is no loss.
         let is_junk = |version: &ObjectVersion| {
-            let vault = place.client.store().vault();
-            let read = |vault: &dyn Vault| {
-                place
-                    .client
-                    .finish(vault.get_version(&version.key, &version.id, limits::SEGMENT_MAX_BYTES))
-                    .ok()
-            };
-            version.is_marker
-                || judge.zip(vault.and_then(read)).is_some_and(|((keyring, _), body)| {
-                    verdict(keyring, &|_| None, &version.key, &body) == Verdict::Bad
-                })
+            version.is_marker || keyring.is_some_and(|keyring| hidden_log::is_junk(place, keyring, version))
         };
         for versions in by_key(&all) {
             if is_overwritten(versions) && !is_valid(&versions[0].key) {
@@ -100,6 +92,7 @@ impl HiddenObjects {
         }
         if let Some(judge) = judge.filter(|_| !all.is_empty()) {
             struck.deleted.extend(deleted_protections(place, &all, judge)?);
+            struck.deleted.extend(hidden_log::needed(place, &all, judge)?.iter().map(Key::to_string));
         }
         Ok(struck)
     }
@@ -124,9 +117,9 @@ impl HiddenObjects {
 fn deleted_protections(
     place: &Place,
     all: &[ObjectVersion],
-    (keyring, kept): (&Keyring, &Kept),
+    (repository, kept): (&Repository, &Kept),
 ) -> Result<Vec<String>, LockError> {
-    let vault = place.vault()?;
+    let (vault, keyring) = (place.vault()?, repository.keyring());
     let hidden = by_key(all)
         .filter(|versions| versions[0].is_marker && versions[0].key.kind() == ObjectKind::Decision);
     let originals = hidden.filter_map(|versions| versions.iter().rfind(|one| !one.is_marker));
@@ -166,7 +159,7 @@ pub fn vanished(place: &Place) -> Result<Option<ObjectFailure>, LockError> {
 }
 
 /// The versions below `prefix`; `None` if they cannot be listed.
-fn listed(place: &Place, prefix: &str) -> Result<Option<Vec<ObjectVersion>>, LockError> {
+pub(super) fn listed(place: &Place, prefix: &str) -> Result<Option<Vec<ObjectVersion>>, LockError> {
     let Some(vault) = place.client.store().vault() else { return Ok(None) };
     match contents::versions(place, vault, prefix) {
         Ok(all) => Ok(Some(all)),

@@ -26,8 +26,8 @@ pub struct Proof {
 }
 
 impl Proof {
-    /// Checks `indexed`, which was opened without any local files, against `plan`. Packs are read only if they
-    /// were found damaged before.
+    /// Checks `indexed`, which was opened without any local files, against `plan`. Packs are read whole only if
+    /// they do not open, or were found damaged before.
     pub fn of(
         plan: &Plan,
         indexed: &IndexedRepository,
@@ -43,8 +43,12 @@ impl Proof {
             now,
             is_past: false,
         };
-        let options =
-            CheckOptions { read_data: ReadData::Damaged, reads_evidence: true, ..CheckOptions::default() };
+        let options = CheckOptions {
+            read_data: ReadData::Damaged,
+            opens_packs: true,
+            reads_evidence: true,
+            ..CheckOptions::default()
+        };
         let mut report = check::check(&checking, &options)?;
         report.mark_accepted();
         let (client, keyring) = (indexed.repository().client(), indexed.repository().keyring());

@@ -17,12 +17,11 @@ use crate::maintain::retention::order::Numbered;
 use crate::maintain::retention::{Candidate, Policy, Verdict, judge};
 use crate::repo::config::RepositoryId;
 use crate::repo::snapshot::choose::host_of;
+use crate::repo::snapshot::mass_change;
 use crate::repo::snapshot::{Origin, Snapshot};
 use crate::repo::validity::visible::Visibility;
 use crate::repo::wal::window;
 
-/// Time for somebody to look at a mass change.
-const MASS_CHANGE_KEPT: Duration = Duration::from_secs(30 * 86_400);
 /// Without it, the next run would not know of the change.
 const MARKED: &str = "it shows a mass change; stays with the one before it";
 
@@ -84,11 +83,7 @@ fn outdated(snapshots: &[Snapshot], repository: RepositoryId) -> HashMap<Snapsho
 /// The last snapshot before each recent mass change: it may be the only one that an intruder has not encrypted.
 fn before_mass_changes(snapshots: &[&Snapshot], now: Timestamp) -> Vec<(SnapshotId, &'static str)> {
     const WHY: &str = "the last before a mass change; stays for 30 days, or until --force";
-    let is_marked = |one: &Snapshot| one.statistics.suspicion.is_some();
-    let is_onset = |pair: &&[&Snapshot]| {
-        is_marked(pair[1]) && !is_marked(pair[0]) && pair[1].finished.plus(MASS_CHANGE_KEPT) > now
-    };
-    snapshots.windows(2).filter(is_onset).flat_map(|pair| [(pair[0].id, WHY), (pair[1].id, MARKED)]).collect()
+    mass_change::recent(snapshots, now).flat_map(|pair| [(pair[0].id, WHY), (pair[1].id, MARKED)]).collect()
 }
 
 impl Group {

@@ -86,6 +86,7 @@ fn record(host: &str, time: Timestamp, tags: &[String], imported: Imported) -> S
         machine: None,
         imported: Some(imported),
         twin: None,
+        renamed_to: None,
         dating: Default::default(),
         signer: None,
     }

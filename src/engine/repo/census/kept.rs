@@ -11,6 +11,7 @@ use crate::base::time::Timestamp;
 use crate::repo::census::clearance::{Clearance, Revoked};
 use crate::repo::census::{Census, Standing};
 use crate::repo::snapshot::choose::series;
+use crate::repo::snapshot::mass_change::onsets;
 use crate::repo::snapshot::{Snapshot, parse_key, snapshot_key, twins};
 use crate::repo::validity::forget::Decision;
 use crate::repo::validity::visible::Visibility;
@@ -18,6 +19,7 @@ use crate::repo::wal::base::Span;
 use crate::repo::wal::log::Log;
 use crate::repo::wal::window;
 use crate::store::ObjectMeta;
+use crate::store::key::Key;
 
 /// What becomes of one object.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -147,6 +149,20 @@ impl Kept {
         found
     }
 
+    /// The files of `logs` that a window of recovery is known to need.
+    pub fn needed_log(&self, mut logs: Vec<Log>) -> HashSet<Key> {
+        let bases = Span::all(&self.shown);
+        logs.retain(|log| self.clearance.is_some() && bases.iter().any(|base| base.system == log.system));
+        let mut needed = HashSet::new();
+        for log in logs.into_iter().map(|log| log.with_lines_of(&bases)) {
+            needed.extend(log.files.iter().map(|(one, _)| one.key.clone()));
+            for (one, _) in window::expired(&log, &bases, self.now) {
+                needed.remove(&one.key);
+            }
+        }
+        needed
+    }
+
     /// The snapshots whose locks are renewed, oldest first: those younger than `young`, and however old they
     /// are, the protected ones, the base backups of each window of recovery, and the last good ones of each job.
     pub fn to_lock(&self, young: Duration) -> Vec<Snapshot> {
@@ -168,13 +184,11 @@ impl Kept {
 /// Of one job's snapshots, oldest first, those that stay locked even if nobody notices that it has stopped,
 /// fails, has a wrong clock, or saves what an intruder has encrypted.
 fn last_good(own: &[&Snapshot], now: Timestamp) -> Vec<SnapshotId> {
-    let is_marked = |one: &Snapshot| one.statistics.suspicion.is_some();
-    let before_mark = own.windows(2).rfind(|pair| is_marked(pair[1]) && !is_marked(pair[0]));
     let chosen = [
         own.iter().rfind(|one| one.time <= now),
         own.iter().max_by_key(|one| one.sequence),
         own.iter().rfind(|one| one.faults == 0 && one.missing.is_empty()),
-        before_mark.map(|pair| &pair[0]),
+        onsets(own).next_back().map(|pair| &pair[0]),
     ];
     chosen.into_iter().flatten().map(|one| one.id).collect()
 }

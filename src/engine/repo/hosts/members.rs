@@ -119,6 +119,29 @@ pub fn follow_renames(
     if hosts.len() < 2 {
         return Ok(());
     }
+    note_renames(repository, snapshots, revoked, |_| true)?;
+    for snapshot in snapshots.iter_mut() {
+        let Some(new) = snapshot.renamed_to.take() else { continue };
+        snapshot.host = new;
+        if let Some(machine) = &mut snapshot.machine {
+            // A person has said that this is no other machine. But each name has counted by itself, and
+            // numbers are compared only if `since` is the same.
+            (machine.name, machine.tally) = (None, None);
+            machine.since.seconds -= 1;
+        }
+    }
+    twins::distinguish(snapshots.iter_mut());
+    Ok(())
+}
+
+/// Like [`follow_renames`], but only sets `renamed_to`, and only follows the renames that are `wanted`, by their
+/// old and their new name.
+pub fn note_renames(
+    repository: &Repository,
+    snapshots: &mut [Snapshot],
+    revoked: &BTreeSet<PublicKey>,
+    mut is_wanted: impl FnMut((&str, &str)) -> bool,
+) -> Result<(), HostsError> {
     let notes = Notes::read(repository)?;
     let marks = notes::current(&notes.valid, revoked)
         .0
@@ -127,19 +150,10 @@ pub fn follow_renames(
     let mut renames: Vec<_> =
         marks.filter_map(|(note, mark)| Some((mark.time, &note.host, mark.renamed_to.as_ref()?))).collect();
     renames.sort();
-    for (time, old, new) in renames {
-        let earlier = snapshots.iter_mut().filter(|one| one.host == *old && one.time <= time);
-        for snapshot in earlier {
-            snapshot.host.clone_from(new);
-            if let Some(machine) = &mut snapshot.machine {
-                // A person has said that this is no other machine. But each name has counted by itself, and
-                // numbers are compared only if `since` is the same.
-                (machine.name, machine.tally) = (None, None);
-                machine.since.seconds -= 1;
-            }
-        }
+    for (time, old, new) in renames.into_iter().filter(|(_, old, new)| is_wanted((old, new))) {
+        let earlier = snapshots.iter_mut().filter(|one| one.current_host() == old && one.time <= time);
+        earlier.for_each(|snapshot| snapshot.renamed_to = Some(new.clone()));
     }
-    twins::distinguish(snapshots.iter_mut());
     Ok(())
 }
 

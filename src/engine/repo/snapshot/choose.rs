@@ -274,8 +274,9 @@ impl SnapshotList {
     /// Imported ones are history, and stand only for a host that has no others.
     pub fn newest_of_each(&self, now: Timestamp) -> Vec<&Snapshot> {
         let own = self.snapshots.iter().filter(|one| one.believed_import().is_none());
-        let hosts: HashSet<&str> = own.map(|one| one.host.as_str()).collect();
-        let is_current = |one: &&Snapshot| one.believed_import().is_none() || !hosts.contains(&*one.host);
+        let hosts: HashSet<&str> = own.map(Snapshot::current_host).collect();
+        let is_current =
+            |one: &&Snapshot| one.believed_import().is_none() || !hosts.contains(one.current_host());
         let all: Vec<&Snapshot> = self.snapshots.iter().filter(is_current).collect();
         let misdated = misdated(&all, now);
         let is_misdated = |snapshot: &&Snapshot| misdated.contains(&snapshot.id);
@@ -353,8 +354,8 @@ fn series_on(host: &str, snapshot: &Snapshot) -> String {
 /// A snapshot's host name, plus the machine's short name if several machines share the host name.
 pub fn host_of(snapshot: &Snapshot) -> String {
     match &snapshot.twin {
-        Some(twin) => format!("{}[{twin}]", snapshot.host),
-        None => snapshot.host.clone(),
+        Some(twin) => format!("{}[{twin}]", snapshot.current_host()),
+        None => snapshot.current_host().to_owned(),
     }
 }
 

@@ -89,8 +89,16 @@ impl Log {
 
     /// The logs of all clusters.
     pub fn all(repository: &Repository) -> Result<Vec<Self>, WalError> {
+        Self::among(repository, repository.client().list(PREFIX)?)
+    }
+
+    /// The logs that the objects `listed` make up. They are sorted by key.
+    pub fn among(
+        repository: &Repository,
+        listed: impl IntoIterator<Item = ObjectMeta>,
+    ) -> Result<Vec<Self>, WalError> {
         let mut systems: BTreeMap<u64, Vec<(Stored, ObjectMeta)>> = BTreeMap::new();
-        for meta in repository.client().list(PREFIX)? {
+        for meta in listed {
             if let Some(stored) = Stored::parse(&meta.key) {
                 systems.entry(stored.system).or_default().push((stored, meta));
             }

@@ -283,6 +283,7 @@ impl World {
             follows_loss: false,
             machine: None,
             twin: None,
+            renamed_to: None,
             dating: Default::default(),
         };
         chain.link(&mut snapshot);

@@ -41,6 +41,7 @@ pub fn snapshot(number: u8, host: &str, job: Option<&str>, days: i64) -> Snapsho
         follows_loss: false,
         machine: None,
         twin: None,
+        renamed_to: None,
         dating: Default::default(),
     }
 }

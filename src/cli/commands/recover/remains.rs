@@ -1,0 +1,63 @@
+//! What a thief with a key may have added. It destroys nothing and may be the owner's, so it stays and is named.
+
+use std::collections::BTreeSet;
+
+use crate::base::time::Timestamp;
+use crate::cli::context::Context;
+use crate::cli::exit::Failure;
+use crate::maintain::recover::history::History;
+use crate::repo::hosts::members::Notes;
+use crate::repo::hosts::notes::{self, Deed};
+use crate::repo::keys::slots;
+use crate::repo::open::Repository;
+use crate::store::key::Key;
+use crate::store::kind::ObjectKind;
+use crate::text::{escape, format};
+
+/// Warns of all of it. `clean` is the last time at which the repository is taken to have been untouched.
+pub fn warn(
+    context: &Context,
+    history: &History,
+    repository: &Repository,
+    clean: Timestamp,
+) -> Result<(), Failure> {
+    warn_of_silenced(context, history, repository)?;
+    let is_later =
+        |key: &&Key| history.is_in_sight(key.as_str()) && history.created(key.as_str()) > Some(clean);
+    let later: Vec<&str> = history.objects.keys().filter(is_later).map(Key::as_str).collect();
+    let published =
+        later.iter().filter_map(|key| key.strip_prefix(ObjectKind::Runbook.prefix())?.split_once('/'));
+    let published: BTreeSet<_> = published.map(|(name, _)| escape::text(name).into_owned()).collect();
+    let time = format::rfc3339(clean);
+    if !published.is_empty() {
+        context.output.warning(&format!(
+            "published since {time}: {}; a new machine would run their commands; if a thief did that, take the \
+             earlier ones with `lifeboat bootstrap --as-of {time}`, and publish them again",
+            Vec::from_iter(published).join(", ")
+        ));
+    }
+    let slots = later.iter().filter_map(|key| slots::slot_name(key));
+    for slot in slots.filter(|slot| *slot != repository.keyring().origin()).map(escape::text) {
+        context.output.warning(&format!(
+            "key slot {slot} was added since {time}; if a thief did that: lifeboat key remove {slot}"
+        ));
+    }
+    Ok(())
+}
+
+/// A thief's retirement or pause would keep the alarms silent.
+fn warn_of_silenced(context: &Context, history: &History, repository: &Repository) -> Result<(), Failure> {
+    let all = Notes::read(repository)?.valid;
+    for note in notes::current(&all, &Default::default()).0 {
+        let is_since = |time| history.created(&note.key).is_none_or(|stored| stored > time);
+        let is_silent =
+            note.body.mark().is_some_and(|mark| mark.deed != Deed::Resume && mark.renamed_to.is_none());
+        if is_silent && context.global.as_of.is_none_or(is_since) {
+            let host = escape::text(&note.host);
+            context.output.warning(&format!(
+                "{host} was retired or paused, and raises no alarms; if a thief did that: lifeboat host resume {host}"
+            ));
+        }
+    }
+    Ok(())
+}
