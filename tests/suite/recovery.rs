@@ -189,10 +189,15 @@ fn a_rescue_takes_the_original_of_what_a_thief_has_rewritten_and_a_silenced_host
     assert!(warned.contains("is a rewritten version from"), "{warned}");
     locked.ends(0, &format!("host retire {host}"));
     let resume = format!("host resume {host}");
-    assert!(locked.ends(0, "recover --apply").stderr.contains(&resume));
+    let warned = locked.ends(0, "recover --apply").stderr;
+    assert!(warned.contains(&resume), "{warned}");
     locked.ends(0, &resume);
     locked.ends(0, &format!("rescue --before {clean} --target back"));
     locked.assert_is_back("back");
+    locked.ends(0, warned.split_once("made that: lifeboat ").unwrap().1.lines().next().unwrap());
+    locked.ends(0, "forget --keep-last 1 --prune");
+    locked.ends(0, "rescue --target newest");
+    locked.assert_is_back("newest");
 }
 
 #[test]

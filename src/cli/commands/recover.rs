@@ -268,7 +268,7 @@ fn finish(
             .warning(&format!("key slot {slot} has missed a rotation; replace it with `lifeboat key add`"));
     }
     if !plan.is_empty() || context.global.as_of.is_some() {
-        remains::warn(context, &plan.history, &repository, clean)?;
+        remains::warn(context, plan, &repository, clean)?;
     }
     let indexed = repository.load_index()?;
     let proof = Proof::of(plan, &indexed, SystemClock.now(), working)?;

@@ -1,15 +1,18 @@
 //! What a thief with a key may have added. It destroys nothing and may be the owner's, so it stays and is named.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashSet};
 
+use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::maintain::recover::history::History;
+use crate::maintain::recover::plan::Plan;
 use crate::repo::hosts::members::Notes;
 use crate::repo::hosts::notes::{self, Deed};
 use crate::repo::keys::slots;
 use crate::repo::open::Repository;
+use crate::repo::validity::visible;
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::text::{escape, format};
@@ -17,10 +20,12 @@ use crate::text::{escape, format};
 /// Warns of all of it. `clean` is the last time at which the repository is taken to have been untouched.
 pub fn warn(
     context: &Context,
-    history: &History,
+    plan: &Plan,
     repository: &Repository,
     clean: Timestamp,
 ) -> Result<(), Failure> {
+    let history = &plan.history;
+    warn_of_rewritten(context, plan, repository);
     warn_of_silenced(context, history, repository)?;
     let is_later =
         |key: &&Key| history.is_in_sight(key.as_str()) && history.created(key.as_str()) > Some(clean);
@@ -43,6 +48,22 @@ pub fn warn(
         ));
     }
     Ok(())
+}
+
+/// `latest` and retention would prefer the version from which a thief has removed files.
+fn warn_of_rewritten(context: &Context, plan: &Plan, repository: &Repository) {
+    // The proof reports snapshots that cannot be listed.
+    let listed = visible::list(repository.client(), repository.keyring()).unwrap_or_default();
+    let revived: HashSet<SnapshotId> = plan.revival.revived.iter().map(|one| one.snapshot.id).collect();
+    for snapshot in listed.iter().flat_map(|entry| &entry.snapshot) {
+        if let Some(original) = snapshot.replaces.filter(|id| revived.contains(id)) {
+            let (original, own) = (original.short(), snapshot.id.short());
+            context.output.warning(&format!(
+                "{original} is back, but its rewritten version {own} still takes its place; if a thief made that: \
+                 lifeboat forget {own}"
+            ));
+        }
+    }
 }
 
 /// A thief's retirement or pause would keep the alarms silent.

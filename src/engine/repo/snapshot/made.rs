@@ -157,9 +157,10 @@ impl Dates {
         later(later(own, epoch.map(capped)), parent.map(capped))
     }
 
-    /// When the store received `snapshot`, if files were removed from it by `rewrite`.
+    /// When the store received `snapshot`, if files were removed from it by `rewrite`. In doubt, the original is
+    /// the better choice, so nothing is allowed for rounding.
     pub fn rewritten(&self, snapshot: &Snapshot) -> Option<Timestamp> {
-        snapshot.replaces.and(self.stored.get(&snapshot.id)).map(|(time, _)| time.minus(ROUNDING))
+        snapshot.replaces.and(self.stored.get(&snapshot.id)).map(|(time, _)| *time)
     }
 
     /// The evidence against `snapshot` having begun by `time`, if there is any.
