@@ -420,6 +420,13 @@ fn wrong_clocks_mislead_neither_copies_nor_rewritten_snapshots_nor_a_protection(
     assert_eq!([world.run(&cat).stdout, other.run(&cat).stdout], ["-400d"; 2]);
     world.json(&["protect", "latest~1", "--until", "2100-01-01", "--json"]);
     assert!(run_at("+30000d", &["forget", "--keep-last", "1"]).contains("nothing to forget"));
+    world.json(&["protect", "latest~1", "--release", "--json"]);
+    let soon = (chrono::Utc::now() + chrono::Days::new(30)).format("%F").to_string();
+    world.json(&["protect", "latest~1", "--until", &soon, "--json"]);
+    let forget = ["forget", "--keep-last", "1", "--dry-run"];
+    assert!(run_at("+60d", &forget).contains("protected"));
+    run_at("+59d", &["backup", "source"]);
+    assert!(!run_at("+60d", &forget).contains("protected"));
 }
 
 #[test]

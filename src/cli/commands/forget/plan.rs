@@ -202,6 +202,16 @@ pub fn plan(
     let clock = clock::ahead(now, readable.iter().map(|snapshot| snapshot.time));
     let (mut plans, mut skipped) = (Vec::new(), Vec::new());
     let collected = Visibility::read(client, keyring)?;
+    // This machine's clock alone ends no protection: a backup has to bear a later date too.
+    let reached = readable.iter().map(|one| one.finished).filter(|time| *time <= now).max();
+    let mut protected = protected.clone();
+    protected.extend(
+        reached
+            .filter(|_| !args.force)
+            .into_iter()
+            .flat_map(|time| collected.decisions.protected(time).into_keys()),
+    );
+    let protected = &protected;
     let ever_protected = collected.decisions.protected(Timestamp::default());
     let has_expired = |id| ever_protected.contains_key(&id) && !protected.contains(&id);
     if args.host.is_empty() {
