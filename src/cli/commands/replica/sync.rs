@@ -88,7 +88,9 @@ pub(super) fn run_with(
     } else {
         Healed::default()
     };
-    if !healed.repaired.is_empty() && synced.iter().any(|one| !one.is_complete) {
+    // Reading the index repairs segments too, without a report.
+    let may_be_mended = |one: &Synced| !healed.repaired.is_empty() || args.deep && !one.failures.is_empty();
+    if synced.iter().any(|one| !one.is_complete && may_be_mended(one)) {
         // Sync again, now that differing copies have been repaired.
         let before = std::mem::replace(&mut synced, sync(args, context, &client)?);
         for (one, before) in synced.iter_mut().zip(before) {
