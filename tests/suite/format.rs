@@ -138,7 +138,9 @@ fn the_script_restores_a_protected_snapshot_that_another_machine_forgot() {
     world.json(&["protect", "latest", "--json"]);
     let hidden: Vec<_> =
         world.objects("decisions").into_iter().map(|path| (fs::read(&path).unwrap(), path)).collect();
-    ["repo/decisions", "state"].iter().for_each(|name| fs::remove_dir_all(world.path(name)).unwrap());
+    ["repo/decisions", "repo/epochs", "state"]
+        .iter()
+        .for_each(|name| fs::remove_dir_all(world.path(name)).unwrap());
     world.json(&["forget", "latest", "--json"]);
     hidden.iter().for_each(|(bytes, path)| fs::write(path, bytes).unwrap());
     recover(&world.path("repo"), &world.path("identity"), &world.path("out"));

@@ -4,7 +4,7 @@
 //! that `recover` has written again would count as overwritten for ever. Versions of one length whose tags
 //! differ are therefore compared byte by byte.
 
-use crate::maintain::lock::Place;
+use crate::maintain::lock::{LockError, Place};
 use crate::store::error::StoreError;
 use crate::store::vault::{ObjectVersion, Vault};
 
@@ -28,6 +28,16 @@ pub fn versions(place: &Place, vault: &dyn Vault, prefix: &str) -> Result<Vec<Ob
         }
     }
     Ok(all)
+}
+
+/// Like [`versions`]; `None` if they cannot be listed.
+pub(super) fn listed(place: &Place, prefix: &str) -> Result<Option<Vec<ObjectVersion>>, LockError> {
+    let Some(vault) = place.client.store().vault() else { return Ok(None) };
+    match versions(place, vault, prefix) {
+        Ok(all) => Ok(Some(all)),
+        Err(StoreError::Denied { .. } | StoreError::Unsupported { .. }) => Ok(None),
+        Err(error) => Err(LockError::Store(error)),
+    }
 }
 
 /// What cannot be read counts as different, so that its versions are kept.

@@ -5,7 +5,7 @@
 use std::collections::HashSet;
 
 use crate::base::limits;
-use crate::maintain::lock::{LockError, Place, versions};
+use crate::maintain::lock::{LockError, Place, contents};
 use crate::repo::census::kept::Kept;
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::objects::copies::{Verdict, verdict};
@@ -72,7 +72,7 @@ pub fn end(places: &[Place], repository: &Repository, system: u64) -> Result<Opt
     let is_segment = |stored: &Stored| matches!(stored.file, File::Segment(_));
     let mut newest = None;
     for place in places {
-        let all = versions::listed(place, &prefix)?.unwrap_or_default();
+        let all = contents::listed(place, &prefix)?.unwrap_or_default();
         let mut files = files(&all);
         files.retain(|one| is_segment(&one.stored));
         let hidden = files.iter().rev().take_while(|one| one.is_hidden);

@@ -9,8 +9,9 @@ use std::collections::{BTreeSet, HashSet};
 use crate::base::ids::SnapshotId;
 use crate::base::limits;
 use crate::base::time::Timestamp;
+use crate::maintain::lock::contents::listed;
 use crate::maintain::lock::extend::ObjectFailure;
-use crate::maintain::lock::{LockError, Place, contents, hidden_log};
+use crate::maintain::lock::{LockError, Place, hidden_log};
 use crate::repo::census::kept::Kept;
 use crate::repo::objects::copies::{Verdict, verdict};
 use crate::repo::objects::spare;
@@ -18,7 +19,7 @@ use crate::repo::open::Repository;
 use crate::repo::read::verified;
 use crate::repo::snapshot::parse_key;
 use crate::repo::validity::forget::{self, Decision, DecisionKind, Decisions};
-use crate::store::error::StoreError;
+
 use crate::store::key::Key;
 use crate::store::kind::ObjectKind;
 use crate::store::past::by_key;
@@ -156,14 +157,4 @@ pub fn vanished(place: &Place) -> Result<Option<ObjectFailure>, LockError> {
          them back with `lifeboat recover`"
     );
     Ok((count > 0).then(|| ObjectFailure::new(ObjectKind::Snapshot.prefix(), why)))
-}
-
-/// The versions below `prefix`; `None` if they cannot be listed.
-pub(super) fn listed(place: &Place, prefix: &str) -> Result<Option<Vec<ObjectVersion>>, LockError> {
-    let Some(vault) = place.client.store().vault() else { return Ok(None) };
-    match contents::versions(place, vault, prefix) {
-        Ok(all) => Ok(Some(all)),
-        Err(StoreError::Denied { .. } | StoreError::Unsupported { .. }) => Ok(None),
-        Err(error) => Err(LockError::Store(error)),
-    }
 }

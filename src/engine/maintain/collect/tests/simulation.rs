@@ -306,7 +306,10 @@ impl Run<'_> {
                     .flat_map(|(entry, _)| &entry.snapshot)
                     .any(|one| one.id == *id && one.previous == rot)
             };
-            let is_excused = matches!(trace, Trace::Gap { next, .. } if follows_rot(next));
+            // A backup that was taken for dead and overtaken, and died before it could say so, looks like one that
+            // was missed.
+            let is_excused = matches!(trace, Trace::Gap { next, .. } if follows_rot(next))
+                || matches!(trace, Trace::Returned { id, .. } | Trace::Finished { id, .. } if !self.world.known().acknowledged.contains(id));
             assert!(is_excused, "false alarm: {trace:?} in {census:?}");
             known.accepted.insert(format!("{} {}", trace.code(), trace.object()), trace.parts());
         }
