@@ -103,7 +103,15 @@ pub fn own(state_dir: &Path, repository_dir: &Path, now: Timestamp) -> Option<Ma
         create_private_dir(dir).and_then(|()| atomic_write(&dir.join(name), text.as_bytes()))
     };
     let id = own_id(state_dir).or_else(|| {
-        write(state_dir, ID_FILE, &hex::encode(&random_bytes::<16>())).ok()?;
+        let new = hex::encode(&random_bytes::<16>());
+        let (draft, file) = (format!("{ID_FILE}-{new}"), state_dir.join(ID_FILE));
+        write(state_dir, &draft, &new).ok()?;
+        // A link never replaces, so first backups that run side by side agree on one id.
+        let draft = state_dir.join(draft);
+        if fs::hard_link(&draft, &file).is_err() && own_id(state_dir).is_none() {
+            let _ = fs::rename(&draft, &file);
+        }
+        let _ = fs::remove_file(&draft);
         own_id(state_dir)
     })?;
     let file = repository_dir.join(SINCE_FILE);
