@@ -74,7 +74,7 @@ impl Report {
         self.rows.iter().filter(|row| fates.contains(&row.outcome.result)).count() as u64
     }
 
-    /// Prints the summary. `client` is that of the repository which was imported into.
+    /// Prints the summary, and renews the locks of the `repository` that was imported into.
     pub fn finish(&self, context: &Context, repository: &Repository) -> CommandResult {
         let Self { from, dry_run, read_bytes, rows } = self;
         let incomplete = rows.iter().filter(|row| row.outcome.lost.count > 0).count() as u64;
