@@ -7,12 +7,13 @@ use crate::cli::exit::Failure;
 use crate::cli::secrets::{self, PassphraseSource};
 use crate::cli::settings::database::DatabaseSettings;
 use crate::cli::settings::model::JobSettings;
+use crate::database::client::Source;
+use crate::database::spec::{DatabaseSpec, Server};
 use crate::job::dumps::Dump;
 use crate::repo::snapshot::attachment::{Necessity, is_name};
+use crate::repo::snapshot::engine::Engine;
 use crate::sys::meta::owners::account;
-use crate::system::database::client::Source;
-use crate::system::database::container::{Found, Inside};
-use crate::system::database::spec::{DatabaseSpec, Engine, Server};
+use crate::system::container::inside::{Found, Inside};
 
 pub fn dumps(job: &JobSettings, context: &Context) -> Result<Vec<Dump>, Failure> {
     let dump = |settings: &DatabaseSettings| -> Result<Dump, Failure> {
@@ -42,14 +43,11 @@ fn is_optional(settings: &DatabaseSettings) -> bool {
 }
 
 fn engine(settings: &DatabaseSettings) -> Result<Engine, Failure> {
-    match (settings.engine.as_str(), settings.method.as_deref()) {
-        ("postgres", Some("base")) => Ok(Engine::PostgresBase),
-        ("postgres", None) if settings.point_in_time.is_some() => Ok(Engine::PostgresBase),
-        // The configuration was already checked; any remaining mistake is reported here.
-        (name, _) => Engine::parse(name).ok_or_else(|| {
-            Failure::usage(format!("there is no engine {name:?} for the database {}", settings.name))
-        }),
-    }
+    // The configuration was already checked; any remaining mistake is reported here.
+    settings.engine().ok_or_else(|| {
+        let (engine, name) = (&settings.engine, &settings.name);
+        Failure::usage(format!("there is no engine {engine:?} for the database {name}"))
+    })
 }
 
 fn spec(settings: &DatabaseSettings, engine: Engine) -> Result<DatabaseSpec, Failure> {

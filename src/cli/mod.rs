@@ -1,4 +1,4 @@
-//! Floor 10: the command line. Only this floor reads the environment and ends the process.
+//! Floor 11: the command line. Only this floor reads the environment and ends the process.
 //!
 //! The flags (`args`) are merged with the environment and the configuration (`context`), and a module in
 //! `commands` turns them into calls to the lower floors. Every exit path goes through `exit`. The CLI is part

@@ -1,4 +1,4 @@
-//! Floor 9: a drill restores a snapshot in a sandbox, verifies and times the restore, cleans up, and signs
+//! Floor 10: a drill restores a snapshot in a sandbox, verifies and times the restore, cleans up, and signs
 //! the result.
 //!
 //! A drill is a rescue into a sandbox: `prepare` builds its plan and `rehearse` runs it with the code of

@@ -1,4 +1,4 @@
-//! Floor 8: evaluates and reports the health of all backups.
+//! Floor 9: evaluates and reports the health of all backups.
 //!
 //! - `record`: runs with their times and results; `seen`: the repository's last answer
 //! - `roster`: who owes what, derived from that answer; `news`: events about other hosts

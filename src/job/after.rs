@@ -73,7 +73,7 @@ fn running_servers(work: &Work, report: &BackupReport) -> Vec<String> {
         return Vec::new();
     }
     let dumps: Vec<Dump<'_>> =
-        work.all_dumps.iter().map(|(engine, host)| Dump { engine, host: host.as_deref() }).collect();
+        work.all_dumps.iter().map(|(engine, host)| Dump { engine: *engine, host: host.as_deref() }).collect();
     let servers = undumped(&report.live_servers, &dumps).into_iter();
     let warnings = servers.map(|server| {
         format!(

@@ -1,9 +1,9 @@
 //! The databases of a job, as attachments of its snapshot.
 
 use crate::base::monitor::Interrupt;
+use crate::database;
+use crate::database::spec::DatabaseSpec;
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Contributor, Necessity, Sink};
-use crate::system::database;
-use crate::system::database::spec::DatabaseSpec;
 
 pub enum Dump {
     Ready(Box<DatabaseSpec>),

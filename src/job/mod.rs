@@ -1,4 +1,4 @@
-//! Floor 9: runs one backup job, from its lock to what follows its snapshot.
+//! Floor 10: runs one backup job, from its lock to what follows its snapshot.
 //!
 //! `run` has the order: the hook `before`, the sources with their project and dumps, the snapshot while the
 //! files are held `still`, what comes `after` it, and the other hooks. The settings are typed (`spec`). They

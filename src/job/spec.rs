@@ -6,6 +6,7 @@ use crate::backup::options::BackupOptions;
 use crate::job::dumps::Dump;
 use crate::maintain::lock::windows::Windows;
 use crate::repo::open::{LocalPaths, Repository};
+use crate::repo::snapshot::engine::Engine;
 use crate::repo::tree::live_servers::Family;
 use crate::system::capture;
 use crate::system::freeze::FreezeSpec;
@@ -39,7 +40,7 @@ pub struct Work {
     /// How a snapshot of the file system is made, from which the files are then read.
     pub volumes: Option<Method>,
     /// The engine and the host of each dump that any job of this machine makes.
-    pub all_dumps: Vec<(String, Option<String>)>,
+    pub all_dumps: Vec<(Engine, Option<String>)>,
 }
 
 /// A compose project.

@@ -21,8 +21,8 @@ use crate::plan::probe::Verify;
 use crate::restore::options::Sample;
 use crate::sys::exact_path::ExactPath;
 use crate::sys::file::{atomic_write, read_text};
+use crate::system::action::task::{DumpTask, Task};
 use crate::system::action::{Action, CommandLine, DiskIdentity, Operation, Stdin, TargetDisk};
-use crate::system::database::task::{DumpTask, Task};
 
 pub const SCHEMA: &str = "lifeboat.plan/1";
 const PLAN_MAX_BYTES: u64 = 256 << 20;

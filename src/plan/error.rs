@@ -13,7 +13,7 @@ use crate::store::error::StoreError;
 use crate::sys::error::{SysError, show_path};
 use crate::sys::journal::JournalError;
 use crate::sys::lock::LockError;
-use crate::system::database::task::Cause;
+use crate::system::action::task::Cause;
 use crate::text::format::counted;
 
 #[derive(Debug, thiserror::Error)]

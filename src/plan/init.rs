@@ -2,12 +2,12 @@
 
 pub mod databases;
 
+use crate::database::sqlite::torn_files;
 use crate::plan::file::model::{Component, DiskFile, DiskName, PlanFile, TargetKind, VerifyFile};
 use crate::plan::file::render::{Layout, Table, quoted, render};
 use crate::repo::snapshot::Snapshot;
 use crate::sys::exact_path::ExactPath;
 use crate::system::action::DiskIdentity;
-use crate::system::database::sqlite::torn_files;
 use crate::system::model::SystemState;
 use crate::system::model::storage::DeviceKind;
 use crate::system::rebuild::bare_metal::NEVER_RESTORED;

@@ -14,20 +14,20 @@ use crate::base::secret::SecretText;
 use crate::browse::path::SnapPath;
 use crate::browse::pipe::with_contents;
 use crate::browse::reading::Reading;
+use crate::database::restore::replaces_unasked;
 use crate::plan::error::StepError;
 use crate::plan::safeguards::Safeguards;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::engine::Engine;
 use crate::repo::wal::authors;
 use crate::repo::wal::stream::with_stream;
 use crate::sys::child::Ending;
 use crate::sys::command::{Cut, Finished, Input, Invocation, Reader};
 use crate::sys::error::SysError;
 use crate::sys::meta::owners::account;
+use crate::system::action::contents::{Comparison, Contents, Format};
+use crate::system::action::task::Cause;
 use crate::system::action::{Action, CommandLine, Operation, Stdin, Stdout};
-use crate::system::database::contents::{Comparison, Contents, Format};
-use crate::system::database::restore::replaces_unasked;
-use crate::system::database::spec::Engine;
-use crate::system::database::task::Cause;
 use crate::text::escape::shell;
 
 /// The size of a pipe, so that one read empties it.

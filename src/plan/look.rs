@@ -10,10 +10,10 @@ use crate::plan::file::model::TargetKind;
 use crate::plan::files;
 use crate::plan::forecast::Space;
 use crate::plan::probe::Probe;
+use crate::repo::snapshot::engine::Engine;
 use crate::sys::error::SysError;
 use crate::sys::space::free;
 use crate::system::action::{Check, CommandLine, Operation};
-use crate::system::database::spec::Engine;
 
 /// The search path for programs, also used by the commands of the plan.
 pub const PATH: &str = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";

@@ -1,4 +1,4 @@
-//! Floor 7: restore plans. Turns a hand-written file into a reviewable plan, and executes it.
+//! Floor 8: restore plans. Turns a hand-written file into a reviewable plan, and executes it.
 //!
 //! `file` reads a plan file and finds every mistake in it; `init` writes one from a snapshot. `build` turns
 //! it into a built plan: ordered steps, pinned snapshots, the packs and bytes to read, and predicted times

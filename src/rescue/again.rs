@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use crate::base::error_kind::chain;
+use crate::database::restore::{Presence, Target, actions, presence};
 use crate::plan::apply::record::RunRecord;
 use crate::plan::artefact::Plan;
 use crate::plan::build::databases::read_manifest;
@@ -21,8 +22,7 @@ use crate::rescue::judge::{Attempt, by_dump, left_out};
 use crate::rescue::record::{Finding, Problem, Rehearsal, Verdict, check_of};
 use crate::rescue::state::{Loads, Restored, loaded, partly_loaded};
 use crate::system::action::Action;
-use crate::system::database::restore::{Presence, Target, actions, presence};
-use crate::system::database::task::{Cause, Task};
+use crate::system::action::task::{Cause, Task};
 
 /// The databases of unfinished dumps in `snapshots` that need no loading: an earlier rescue has restored
 /// them, and they are not known to be gone.

@@ -4,7 +4,7 @@
 //! does, so the repository's data is not fetched a second time. Extra files are ignored, because they may
 //! belong to other parts of a plan.
 //!
-//! Restored databases are compared by the `verify` actions in `system::database::restore`.
+//! Restored databases are compared by the `verify` actions in `database::restore`.
 
 use std::path::{Path, PathBuf};
 use std::thread;

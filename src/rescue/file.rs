@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use crate::database::sqlite::torn_files;
 use crate::filter::Patterns;
 use crate::plan::file::model::{Component, OnFailure, PlanFile, TargetKind, Words};
 use crate::plan::forecast::Lost;
 use crate::plan::init::CONVERGE_KEEPS;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Attachment, KIND_SYSTEM};
+use crate::repo::snapshot::engine::Engine;
 use crate::repo::wal::base::has_window;
 use crate::repo::wal::target::exact;
 use crate::rescue::context::root_of;
@@ -17,7 +19,6 @@ use crate::rescue::state::{Loading, Rescue, Restored};
 use crate::rescue::whole::Components;
 use crate::restore::options::literal_pattern;
 use crate::sys::exact_path::bytes_of;
-use crate::system::database::sqlite::torn_files;
 
 /// Input for the plan file.
 pub struct Context<'a> {
@@ -101,9 +102,9 @@ fn servers<'a>(context: &Context<'a>) -> Vec<&'a str> {
     let dumps = context.parts.iter().flat_map(|(_, part)| &part.attachments);
     let mut units: Vec<&str> = dumps
         .filter(|dump| !dump.details.contains_key("container"))
-        .filter_map(|dump| match dump.engine.as_deref()? {
-            "postgres" => Some("postgresql"),
-            engine @ ("mysql" | "mariadb") => Some(engine),
+        .filter_map(|dump| match dump.engine()? {
+            Engine::Postgres => Some("postgresql"),
+            engine @ (Engine::Mysql | Engine::Mariadb) => Some(engine.name()),
             _ => None,
         })
         .filter(|_| context.root == Path::new("/"))
@@ -136,9 +137,9 @@ fn loading(
     mut load: Component,
 ) -> Option<Component> {
     let key = (part.id, dump.name.clone());
-    match dump.engine.as_deref() {
+    match dump.engine() {
         // Replace the restored database file: it was copied while in use, so it may be inconsistent.
-        Some("sqlite" | "redis") => load.method = Some("replace".into()),
+        Some(engine) if engine.is_file() => load.method = Some("replace".into()),
         _ if has_window(dump) => load.at = Some(context.rescue.before.map_or("latest".into(), exact)),
         _ => load.resumes = context.rescue.loading.contains(&key),
     }

@@ -13,6 +13,7 @@ use crate::plan::forecast::Lost;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE, KIND_SYSTEM};
 use crate::repo::snapshot::choose::{SnapshotList, series};
+use crate::repo::snapshot::engine::Engine;
 use crate::rescue::file::kept_here;
 use crate::rescue::record::{FILES, Finding, Problem, Rehearsal, Tested, Verdict};
 use crate::rescue::servers::inside;
@@ -78,9 +79,9 @@ pub fn keep_apart<'a: 'j, 'j>(jobs: impl Iterator<Item = &'j mut Job<'a>>) {
 
 /// The addresses and names of the databases in `dump` that are loaded into a server.
 fn places(dump: &Attachment) -> Vec<Vec<String>> {
-    let server = match dump.engine.as_deref() {
-        Some("postgres") => "postgres",
-        Some("mysql" | "mariadb") => "mysql",
+    let server = match dump.engine() {
+        Some(Engine::Postgres) => "postgres",
+        Some(Engine::Mysql | Engine::Mariadb) => "mysql",
         _ => return Vec::new(),
     };
     let address = ["host", "socket", "port"].map(|name| dump.details.get(name).cloned().unwrap_or_default());

@@ -25,7 +25,7 @@ use crate::restore::repository::{RepositorySource, origin_of};
 use crate::sys::error::show_path;
 use crate::sys::parallel;
 use crate::sys::process;
-use crate::system::database::task::{Cause, DumpTask, Task};
+use crate::system::action::task::{Cause, DumpTask, Task};
 use crate::text::format::counted;
 
 /// Metadata that is never compared.
@@ -134,7 +134,7 @@ pub fn note(part: &Part<'_>, compared: Compared, rehearsal: &mut Rehearsal) {
         rehearsal.is_sample = true;
     }
     let dumps = part.snapshot.attachments.iter().filter_map(|one| {
-        Some(Dump { engine: one.engine.as_deref()?, host: one.details.get("host").map(String::as_str) })
+        Some(Dump { engine: one.engine()?, host: one.details.get("host").map(String::as_str) })
     });
     for server in undumped(&compared.live_servers, &dumps.collect::<Vec<_>>()) {
         rehearsal.not_compared.push(format!(

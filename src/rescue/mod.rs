@@ -1,4 +1,4 @@
-//! Floor 8: the recovery of a lost host, which drills rehearse. Every job of the host is restored and
+//! Floor 9: the recovery of a lost host, which drills rehearse. Every job of the host is restored and
 //! compared, then its databases are loaded.
 //!
 //! Each host has one plan, which is shown like any other: `host` and `file` make it, and `run` applies it.

@@ -12,7 +12,7 @@ use crate::rescue::host::Host;
 use crate::rescue::judge::{applied, examine, judge};
 use crate::rescue::record::{Rehearsal, Verdict};
 use crate::rescue::state::{Loading, Loads, loading_of};
-use crate::system::database::task::Task;
+use crate::system::action::task::Task;
 
 /// Runs the plan of `host`, and compares each job right after it was restored. `begins` receives the dumps
 /// that are about to be loaded, whose databases do not exist yet. Returns what was loaded, or `None` if a

@@ -1,5 +1,7 @@
 //! The recovery of one whole snapshot: its name, and the components that restore it.
 
+use crate::database::caveats;
+use crate::database::sqlite::torn_files;
 use crate::plan::build;
 use crate::plan::file::model::{Component, OnFailure};
 use crate::repo::snapshot::Snapshot;
@@ -8,8 +10,6 @@ use crate::repo::snapshot::choose::{host_of, series};
 use crate::rescue::record::{Rehearsal, Tested, Verdict};
 use crate::sys::error::show_path;
 use crate::sys::exact_path::{ExactPath, bytes_of};
-use crate::system::database::caveats;
-use crate::system::database::sqlite::torn_files;
 
 /// Where a snapshot stores attachments, as opposed to the machine's own files.
 const ATTACHMENTS: &str = "/.lifeboat";

@@ -1,4 +1,4 @@
-//! Floor 7: defines and executes runbooks, the ordered steps people and machines take in a disaster.
+//! Floor 8: defines and executes runbooks, the ordered steps people and machines take in a disaster.
 //!
 //! A file is parsed (`read`) into a data model (`model`) and checked (`lint`). A run's journal (`record`)
 //! determines its state (`state`). `engine` executes the run, and records the start and result of each

@@ -1,6 +1,6 @@
 //! The actions of a rebuild, as pure data that can be shown, hashed and compared before anything is done.
 //!
-//! `system::rebuild` and `system::database` create them from captured state. The `plan` module then puts
+//! `system::rebuild` and `database` create them from captured state. The `plan` module then puts
 //! them in order, asks for consent and executes them. Two things may change after planning, and are
 //! determined when a run begins. One is the device node of a target disk: actions write `%{disk0}` for the
 //! disk, or `%{disk0:2}` for its second partition. The other is secrets, which actions only name.
@@ -13,7 +13,10 @@
 //!
 //! Execution, journals and consent are in `plan`; `rebuild` decides which actions a machine needs.
 
+pub mod contents;
 mod disks;
+pub mod task;
+pub mod through;
 
 use std::collections::BTreeMap;
 
@@ -24,10 +27,10 @@ use crate::repo::wal::stream::Stretch;
 use crate::sys::child::Ending;
 use crate::sys::command::Finished;
 use crate::sys::quote;
-use crate::system::database::container::Inside;
-use crate::system::database::contents::{Contents, Format};
-use crate::system::database::mysql::through::Through;
-use crate::system::database::task::{DumpTask, Task};
+use crate::system::action::contents::{Contents, Format};
+use crate::system::action::task::{DumpTask, Task};
+use crate::system::action::through::Through;
+use crate::system::container::inside::Inside;
 use crate::system::rebuild::rewrite::Rewrite;
 
 /// Path prefix for an action's temporary files and mounts.

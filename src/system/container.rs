@@ -3,6 +3,7 @@
 //! Using the programs keeps contexts, rootless setups and `DOCKER_HOST` working as the user has them.
 
 pub mod compose;
+pub mod inside;
 
 use std::path::{Path, PathBuf};
 use std::time::Duration;

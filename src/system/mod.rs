@@ -7,7 +7,6 @@
 pub mod action;
 pub mod capture;
 pub mod container;
-pub mod database;
 pub mod diff;
 pub mod freeze;
 pub mod model;

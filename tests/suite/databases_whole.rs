@@ -1,9 +1,9 @@
 //! Nothing of a database server is left out of its dump or of a restore without a word.
 
+use lifeboat::database::manifest::Manifest;
+use lifeboat::database::restore::{Target, actions};
 use lifeboat::repo::snapshot::attachment::{AttachedFile, Attachment};
 use lifeboat::system::action::{Operation, Stdin};
-use lifeboat::system::database::manifest::Manifest;
-use lifeboat::system::database::restore::{Target, actions};
 
 use crate::databases::{
     MARIADB_PROGRAMS, PG_PROGRAMS, configure, mariadb_ask, mariadb_new, pg_ask, pg_new, run, text,

@@ -22,6 +22,7 @@ const FLOORS: &[&[&str]] = &[
     &["repo"],
     &["sources"],
     &["backup", "browse", "restore", "system", "maintain", "mount"],
+    &["database"],
     &["runbook", "plan", "remake"],
     &["health", "rescue"],
     &["drill", "job"],

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use crate::repo::snapshot::engine::Engine;
 use crate::schema::Kind;
 use crate::schema::keys::keys;
 use crate::system::container;
@@ -83,6 +84,15 @@ impl DatabaseSettings {
         files.chain(&mut self.socket).chain(&mut self.bin_dir).chain(&mut self.path)
     }
 
+    /// The way in which the database is saved; `None` if `engine` names none.
+    pub fn engine(&self) -> Option<Engine> {
+        match (Engine::parse(&self.engine)?, self.method.as_deref()) {
+            (Engine::Postgres, Some("base")) => Some(Engine::PostgresBase),
+            (Engine::Postgres, None) if self.point_in_time.is_some() => Some(Engine::PostgresBase),
+            (engine, _) => Some(engine),
+        }
+    }
+
     /// The first invalid setting, as (key, reason).
     pub fn fault(&self) -> Option<(&'static str, String)> {
         let lacks =
@@ -90,33 +100,30 @@ impl DatabaseSettings {
         let passwords =
             [self.password_file.is_some(), self.password_env.is_some(), self.password_command.is_some()];
         let is_plain = |c: char| c.is_ascii_alphanumeric() || "._-".contains(c);
-        match self.engine.as_str() {
+        match self.engine() {
             _ if self.name.starts_with('.') || !self.name.chars().all(is_plain) => {
                 let why = "is not a valid name for a database: letters, digits, `.`, `_` and `-`, not \
                            beginning with a dot";
                 return Some(("name", format!("`{}` {why}", self.name)));
             }
-            "sqlite" if self.path.is_none() => return lacks("path"),
-            "command" if self.program.is_empty() => return lacks("program"),
+            Some(Engine::Sqlite) if self.path.is_none() => return lacks("path"),
+            Some(Engine::Command) if self.program.is_empty() => return lacks("program"),
             _ => {}
         }
         if passwords.into_iter().filter(|given| *given).count() > 1 {
             let why = "`password_file`, `password_env` and `password_command` exclude each other";
             return Some(("name", why.to_owned()));
         }
-        if self.point_in_time.is_some() && self.container.is_some() {
-            let why = "a server in a container cannot archive its log yet; leave out `point_in_time`";
-            return Some(("point_in_time", why.to_owned()));
-        }
-        if self.point_in_time.is_some()
-            && (self.engine != "postgres" || self.method.as_deref() == Some("dump"))
-        {
+        if self.point_in_time.is_some() && self.engine() != Some(Engine::PostgresBase) {
             let why = "only base backups of postgres can be recovered to a point in time";
             return Some(("point_in_time", why.to_owned()));
         }
-        match (self.engine.as_str(), self.method.as_deref()) {
-            (_, None) | ("postgres", Some("dump" | "base")) | ("redis", Some("stream" | "bgsave")) => None,
-            (engine, Some(method)) => Some(("method", format!("there is no `{method}` for {engine}"))),
+        match (self.engine(), self.method.as_deref()) {
+            (_, None)
+            | (Some(Engine::Postgres), Some("dump"))
+            | (Some(Engine::PostgresBase), Some("base"))
+            | (Some(Engine::Redis), Some("stream" | "bgsave")) => None,
+            (_, Some(method)) => Some(("method", format!("there is no `{method}` for {}", self.engine))),
         }
     }
 }

@@ -4,6 +4,7 @@ pub mod attachment;
 pub mod chain;
 pub mod choose;
 pub mod clock;
+pub mod engine;
 pub mod made;
 pub mod mass_change;
 pub mod remembered;

@@ -13,7 +13,7 @@ use crate::plan::predict::Observation;
 use crate::plan::sandbox::Removal;
 use crate::sys::error::SysError;
 use crate::sys::file::{atomic_write, read_bounded};
-use crate::system::database::task::Cause;
+use crate::system::action::task::Cause;
 
 pub const SCHEMA: &str = "lifeboat.plan-run/1";
 const RECORD_MAX_BYTES: u64 = 64 << 20;

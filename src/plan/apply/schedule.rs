@@ -19,7 +19,7 @@ use crate::plan::artefact::{Step, Work};
 use crate::plan::error::{PlanError, StepError};
 use crate::plan::file::model::OnFailure;
 use crate::plan::predict::Observation;
-use crate::system::database::task::Cause;
+use crate::system::action::task::Cause;
 
 /// How often to check for an interrupt while waiting.
 const POLL: Duration = Duration::from_millis(50);

@@ -3,6 +3,8 @@
 use std::path::Path;
 
 use crate::base::error_kind::chain;
+use crate::database::restore::{Recovery, Target};
+use crate::database::throwaway::Throwaway;
 use crate::plan::build::Context;
 use crate::plan::build::component::ComponentContext;
 use crate::plan::error::PlanError;
@@ -10,15 +12,13 @@ use crate::plan::files::reading;
 use crate::plan::recovery::{Wanted, base_of, settle};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
-use crate::repo::wal::base::ENGINE;
+use crate::repo::snapshot::engine::Engine;
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::locate::Stop;
 use crate::repo::wal::target::Target as Moment;
-use crate::system::database::restore::{Recovery, Target};
-use crate::system::database::throwaway::Throwaway;
 
 fn is_cluster(dump: &Attachment) -> bool {
-    dump.engine.as_deref() == Some(ENGINE)
+    dump.engine() == Some(Engine::PostgresBase)
 }
 
 /// Fails if the component has keys for a base backup, and none is among its `dumps`.

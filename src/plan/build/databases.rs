@@ -2,7 +2,7 @@
 //!
 //! On a running machine (`running-system`), every kind of dump is loaded into the machine's servers. A
 //! sandbox must not use those servers, so a temporary one is started for the run
-//! (`system::database::throwaway`), and file-based databases are restored below the root. A machine that is
+//! (`database::throwaway`), and file-based databases are restored below the root. A machine that is
 //! being rebuilt has no servers running, so only file-based databases are restored.
 
 use std::path::Path;
@@ -12,6 +12,10 @@ use crate::base::monitor::Event;
 use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::Reading;
+use crate::database::manifest::{self, Manifest};
+use crate::database::restore::{Target, actions};
+use crate::database::throwaway::Throwaway;
+use crate::database::throwaway::image::Image;
 use crate::plan::artefact::Step;
 use crate::plan::build::component::ComponentContext;
 use crate::plan::build::{Context, cluster};
@@ -22,12 +26,8 @@ use crate::plan::load::Loader;
 use crate::plan::look;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
+use crate::repo::snapshot::engine::Engine;
 use crate::sys::meta::owners::Owners;
-use crate::system::database::manifest::{self, Manifest};
-use crate::system::database::restore::{Target, actions};
-use crate::system::database::spec::Engine;
-use crate::system::database::throwaway::Throwaway;
-use crate::system::database::throwaway::image::Image;
 
 const REPLACE: &str = "replace";
 
@@ -110,7 +110,7 @@ fn server(
 ) -> Result<Option<Throwaway>, PlanError> {
     // A dump made with MySQL's tools may come from a MariaDB server.
     let is_mariadb = dump.version.as_ref().is_some_and(|version| version.contains("MariaDB"));
-    let engine = dump.engine.as_deref().and_then(Engine::parse);
+    let engine = dump.engine();
     let engine = engine.map(|it| if it == Engine::Mysql && is_mariadb { Engine::Mariadb } else { it });
     let kind = component_context.file.target.kind;
     let Some(engine) = engine.filter(|_| kind == TargetKind::Sandbox) else { return Ok(None) };
@@ -193,8 +193,7 @@ fn target(
 ) -> Result<Target, PlanError> {
     let target = Target { replace, ..Target::default() };
     let kind = component_context.file.target.kind;
-    let path =
-        dump.details.get("path").filter(|_| matches!(dump.engine.as_deref(), Some("sqlite" | "redis")));
+    let path = dump.details.get("path").filter(|_| dump.engine().is_some_and(Engine::is_file));
     // Server dumps always go to this machine's own server, wherever files are restored.
     if kind == TargetKind::RunningSystem && (component_context.root == "/" || path.is_none()) {
         return Ok(target);

@@ -19,6 +19,7 @@ use crate::base::ids::SnapshotId;
 use crate::base::monitor::{Event, Interrupt, Monitor};
 use crate::base::time::Timestamp;
 use crate::browse::choosing;
+use crate::database::throwaway::Throwaway;
 use crate::plan::artefact::{
     Content, Expectations, Files, Image, Part, Pinned, Plan, Reads, Step, Target, Work,
 };
@@ -45,7 +46,6 @@ use crate::restore::plan::{RestorePlan, plan as plan_restore};
 use crate::restore::repository::{RepositorySource, origin_of};
 use crate::sys::exact_path::{ExactPath, path_of};
 use crate::system::action::CommandLine;
-use crate::system::database::throwaway::Throwaway;
 use crate::text::format::counted;
 
 /// The default number of concurrent steps.

@@ -1,13 +1,13 @@
 //! Turns a verification query into a database client command.
 
+use crate::database::throwaway::Throwaway;
 use crate::plan::build::component::ComponentContext;
 use crate::plan::error::PlanError;
 use crate::plan::file::model::{TargetKind, VerifyFile, Words};
 use crate::plan::files::below;
 use crate::plan::probe::Probe;
+use crate::repo::snapshot::engine::Engine;
 use crate::system::action::CommandLine;
-use crate::system::database::spec::Engine;
-use crate::system::database::throwaway::Throwaway;
 
 /// The probe for `verify`. `servers` lists the temporary servers that the run starts.
 pub fn probe(
@@ -16,19 +16,19 @@ pub fn probe(
     servers: &[Throwaway],
 ) -> Result<Probe, PlanError> {
     let lacks = |key: &str| context.fault(format!("a verification lacks the key `{key}`"));
-    let engine = verify.engine.as_deref().ok_or_else(|| lacks("engine"))?;
+    let engine = verify.engine.as_deref().and_then(Engine::parse).ok_or_else(|| lacks("engine"))?;
     let query = verify.query.as_deref().ok_or_else(|| lacks("query"))?;
     let command = match engine {
-        "sqlite" => sqlite(context, verify, query)?,
+        Engine::Sqlite => sqlite(context, verify, query)?,
         _ => client(context, verify, engine, query, server(context, verify, engine, servers)?),
     };
     Ok(Probe::Command { command, expect: verify.expect.clone(), contains: verify.contains.clone() })
 }
 
-fn is_engine(server: &Throwaway, word: &str) -> bool {
+fn is_engine(server: &Throwaway, engine: Engine) -> bool {
     match server.engine {
-        Engine::Postgres | Engine::PostgresBase => word == "postgres",
-        _ => matches!(word, "mysql" | "mariadb"),
+        Engine::Postgres | Engine::PostgresBase => engine == Engine::Postgres,
+        _ => matches!(engine, Engine::Mysql | Engine::Mariadb),
     }
 }
 
@@ -36,7 +36,7 @@ fn is_engine(server: &Throwaway, word: &str) -> bool {
 fn server<'s>(
     context: &ComponentContext<'_>,
     verify: &VerifyFile,
-    engine: &str,
+    engine: Engine,
     servers: &'s [Throwaway],
 ) -> Result<Option<&'s Throwaway>, PlanError> {
     let is_elsewhere = verify.host.is_some() || verify.port.is_some() || verify.inside;
@@ -75,14 +75,14 @@ fn server<'s>(
 fn client(
     context: &ComponentContext<'_>,
     verify: &VerifyFile,
-    engine: &str,
+    engine: Engine,
     query: &str,
     server: Option<&Throwaway>,
 ) -> CommandLine {
-    let is_postgres = engine == "postgres";
+    let is_postgres = engine == Engine::Postgres;
     let name = match (engine, server.map(|server| server.engine)) {
-        ("postgres", _) => "psql",
-        (_, Some(Engine::Mysql)) | ("mysql", None) => "mysql",
+        (Engine::Postgres, _) => "psql",
+        (_, Some(Engine::Mysql)) | (Engine::Mysql, None) => "mysql",
         _ => "mariadb",
     };
     let socket = server.map(Throwaway::socket);

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use crate::database::throwaway::Throwaway;
 use crate::plan::artefact::{Amount, Files, Step, Work};
 use crate::plan::build::component::ComponentContext;
 use crate::plan::build::{graph, sql};
@@ -12,7 +13,6 @@ use crate::plan::probe::{Compared, Probe, Verify};
 use crate::restore::options::literal_pattern;
 use crate::sys::exact_path::{ExactPath, bytes_of, path_of};
 use crate::system::action::{Action, Check, CommandLine, Stage, Stdin};
-use crate::system::database::throwaway::Throwaway;
 use crate::system::rebuild::bare_metal::NEVER_RESTORED;
 
 const RETRIES: u32 = 3;

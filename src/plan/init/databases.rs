@@ -11,6 +11,7 @@ use crate::plan::file::render::{Table, quoted};
 use crate::plan::init::{Context, Draft};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
+use crate::repo::snapshot::engine::Engine;
 use crate::text::escape;
 
 /// Creates an empty cluster in the directory `$1`, which may already contain settings.
@@ -40,7 +41,7 @@ pub fn are_all(context: &Context<'_>) -> bool {
 
 /// The data directory of the server that `dump` came from, if a file copy of it is unusable.
 fn directory(dump: &Attachment) -> Option<&str> {
-    let is_server = matches!(dump.engine.as_deref(), Some("postgres" | "mysql" | "mariadb"));
+    let is_server = dump.engine().is_some_and(Engine::has_server);
     dump.details.get("data_directory").map(String::as_str).filter(|_| is_server)
 }
 
@@ -63,19 +64,20 @@ fn rebuilt(context: &Context<'_>, dumps: &[&Attachment], draft: &mut Draft) {
         "\nThe snapshot carries dumps of databases. Files that a server wrote to while they were copied may\n\
          be torn, so its own are left out above, and it starts empty. When the machine has started:",
     );
-    let (files, servers): (Vec<&Attachment>, Vec<&Attachment>) = dumps.iter().copied().partition(|dump| {
-        matches!(dump.engine.as_deref(), Some("sqlite" | "redis")) && dump.details.contains_key("path")
-    });
+    let (files, servers): (Vec<&Attachment>, Vec<&Attachment>) = dumps
+        .iter()
+        .copied()
+        .partition(|dump| dump.engine().is_some_and(Engine::is_file) && dump.details.contains_key("path"));
     let after_files =
         |kind: &str| Component { on_failure: Some(OnFailure::Continue), ..Component::new(kind, ["files"]) };
     for (number, dump) in servers.iter().enumerate() {
-        let to = if dump.engine.as_deref() == Some("postgres-base") { " --to DIR" } else { "" };
+        let to = if dump.engine() == Some(Engine::PostgresBase) { " --to DIR" } else { "" };
         draft.below(&table, &format!("  lifeboat database restore {} {}{to}", context.named, dump.name));
         let Some(dir) = directory(dump) else { continue };
         let option = format!("--datadir={dir}");
-        let words = match dump.engine.as_deref() {
-            Some("postgres") => vec!["sh", "-euc", EMPTY_POSTGRES, "sh", dir],
-            Some("mysql") => vec!["mysqld", "--initialize-insecure", "--user=mysql", &option],
+        let words = match dump.engine() {
+            Some(Engine::Postgres) => vec!["sh", "-euc", EMPTY_POSTGRES, "sh", dir],
+            Some(Engine::Mysql) => vec!["mysqld", "--initialize-insecure", "--user=mysql", &option],
             _ => vec!["mariadb-install-db", "--user=mysql", "--skip-test-db", &option],
         };
         let run = Some(Words(words.into_iter().map(str::to_owned).collect()));
@@ -107,7 +109,8 @@ pub(super) fn add(context: &Context<'_>, draft: &mut Draft) {
         let engine = dump.engine.as_deref().unwrap_or_default();
         let version = dump.version.as_deref().unwrap_or_default();
         draft.below(&table, &format!("{}: {engine} {version}", dump.name));
-        let is_program = engine == "command" || engine == "redis" && !dump.details.contains_key("path");
+        let is_program = dump.engine() == Some(Engine::Command)
+            || dump.engine() == Some(Engine::Redis) && !dump.details.contains_key("path");
         component.exclude.extend((in_sandbox && is_program).then(|| dump.name.clone()));
     }
     draft.beside(&table, "exclude", "loaded by a separate program: write a `command` for it");
@@ -125,11 +128,11 @@ pub(super) fn add(context: &Context<'_>, draft: &mut Draft) {
 
 /// A commented-out example verification, since only the user knows what a dump should contain.
 fn query(dump: &Attachment) -> Option<String> {
-    let (engine, database) = match dump.engine.as_deref()? {
-        "postgres" | "postgres-base" => ("postgres", None),
-        "mysql" | "mariadb" => ("mysql", None),
-        "sqlite" => ("sqlite", dump.details.get("path")),
-        _ => return None,
+    let (engine, database) = match dump.engine()? {
+        Engine::Postgres | Engine::PostgresBase => (Engine::Postgres, None),
+        Engine::Mysql | Engine::Mariadb => (Engine::Mysql, None),
+        Engine::Sqlite => (Engine::Sqlite, dump.details.get("path")),
+        Engine::Redis | Engine::Command => return None,
     };
     let mut subject = dump.files.iter().filter(|file| file.role == "dump").map(|file| &file.subject);
     let database = database.or(subject.rfind(|name| name.as_str() != "postgres"));
@@ -141,7 +144,8 @@ database = {database}
 query = "SELECT count(*) > 1000 FROM orders"
 expect = {expect:?}"#,
         database = quoted(database.map_or("app", String::as_str)),
-        expect = if engine == "postgres" { "t" } else { "1" }
+        engine = engine.name(),
+        expect = if engine == Engine::Postgres { "t" } else { "1" }
     ))
 }
 

@@ -108,7 +108,7 @@ pub fn work(args: &Args, context: &Context, job: Option<Job<'_>>) -> Result<spec
         system: system(args, settings)?,
         freeze: job.and_then(|(name, job)| Some(freeze_spec(name, job.freeze.as_ref()?))),
         volumes: settings.and_then(|job| job.snapshot.as_ref()).map(method),
-        all_dumps: all.map(|one| (one.engine.clone(), one.host.clone())).collect(),
+        all_dumps: all.filter_map(|one| Some((one.engine()?, one.host.clone()))).collect(),
     })
 }
 
@@ -118,7 +118,7 @@ fn project(job: &JobSettings) -> Option<spec::ProjectSpec> {
         .database
         .iter()
         .filter(|one| one.databases.is_empty() && one.exclude.is_empty() && one.host.is_none());
-    let dumped = whole.filter_map(|one| Some((one.container.clone()?, Family::of_engine(&one.engine)?)));
+    let dumped = whole.filter_map(|one| Some((one.container.clone()?, Family::of_engine(one.engine()?)?)));
     Some(spec::ProjectSpec { name: job.compose.clone()?, dumped: dumped.collect() })
 }
 

@@ -15,6 +15,7 @@ use crate::health::picture::ago;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::choose::name::SnapshotName;
+use crate::repo::snapshot::engine::Engine;
 use crate::repo::wal::base::has_window;
 use crate::sys::clock::SystemClock;
 use crate::system::action::CommandLine;
@@ -46,10 +47,7 @@ impl<'a> Available<'a> {
         words.extend(has_window(dump).then_some(["--at", "latest"]).into_iter().flatten());
         // A base backup of a whole cluster has no default destination.
         words.extend(
-            (dump.engine.as_deref() == Some("postgres-base"))
-                .then_some(["--to", "DIR"])
-                .into_iter()
-                .flatten(),
+            (dump.engine() == Some(Engine::PostgresBase)).then_some(["--to", "DIR"]).into_iter().flatten(),
         );
         Self {
             name: &dump.name,

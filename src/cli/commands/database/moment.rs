@@ -10,6 +10,7 @@ use crate::cli::choosing::own_hosts;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::locks;
+use crate::database::restore::{Recovery, Target};
 use crate::plan::recovery::{self, Wanted};
 use crate::plan::safeguards::Safeguards;
 use crate::repo::snapshot::Snapshot;
@@ -22,7 +23,6 @@ use crate::repo::wal::name::Lsn;
 use crate::repo::wal::push::marked;
 use crate::repo::wal::target::Target as Moment;
 use crate::sys::clock::SystemClock;
-use crate::system::database::restore::{Recovery, Target};
 use crate::text::escape;
 
 /// The options of a recovery to a point in time.

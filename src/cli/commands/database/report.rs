@@ -8,11 +8,11 @@ use serde::Serialize;
 use crate::cli::commands::database::moment::Reached;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
+use crate::database::manifest::Manifest;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
+use crate::system::action::task::Task;
 use crate::system::action::{Action, Operation};
-use crate::system::database::manifest::Manifest;
-use crate::system::database::task::Task;
 use crate::text::format;
 
 /// An action for display.
@@ -106,7 +106,7 @@ fn not_compared<'a>(
     actions: &[ActionRow<'_>],
 ) -> Vec<&'a str> {
     // These engines' file formats have their own checksums.
-    if matches!(attachment.engine.as_deref(), Some("sqlite" | "redis" | "postgres-base")) {
+    if attachment.engine().is_some_and(|engine| !engine.loads_by_client()) {
         return Vec::new();
     }
     let is_compared = |name: &str| {

@@ -22,19 +22,19 @@ use crate::cli::exit::{CommandResult, Failure, Outcome};
 use crate::cli::guarding::{self, TrustedArg};
 use crate::cli::settings::database::DatabaseSettings;
 use crate::cli::values::parse_snapshot;
+use crate::database::caveats;
+use crate::database::manifest::{self, Manifest};
+use crate::database::restore::{self, Target};
 use crate::plan::load::{Inherited, Loaded, Loader};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::choose::describe;
 use crate::repo::snapshot::choose::name::{Base, SnapshotName};
+use crate::repo::snapshot::engine::Engine;
 use crate::sys::file::absolute;
 use crate::system::action::Action;
-use crate::system::database::caveats;
-use crate::system::database::container::Inside;
-use crate::system::database::manifest::{self, Manifest};
-use crate::system::database::restore::{self, Target};
-use crate::system::database::spec::Engine;
-use crate::system::database::task::{Cause, Task};
+use crate::system::action::task::{Cause, Task};
+use crate::system::container::inside::Inside;
 use crate::text::escape;
 
 const MANIFEST_MAX_BYTES: u64 = 64 << 20;
@@ -212,7 +212,7 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
         // Start a server only if the first action found none; a later failure means that the server died.
         if let Some(why) = rows.first().and_then(|first| first.failed.as_deref())
             && inside.is_none()
-            && server::start_empty(attachment.engine.as_deref().unwrap_or_default(), why, context)?
+            && server::start_empty(attachment.engine(), why, context)?
         {
             rows.iter_mut().for_each(|rows| rows.failed = None);
             failures = loading.execute(&actions, &mut rows);
@@ -256,8 +256,8 @@ fn target(args: &RestoreArgs, snapshot: &Snapshot, attachment: &Attachment) -> R
     };
     target.container = args.container.as_deref().map(running_container).transpose()?;
     let Some(place) = &args.to else { return Ok(target) };
-    if matches!(attachment.engine.as_deref(), Some("sqlite" | "redis" | "postgres-base" | "command")) {
-        let is_cluster = attachment.engine.as_deref() == Some("postgres-base");
+    if attachment.engine().is_some_and(|engine| !engine.has_server()) {
+        let is_cluster = attachment.engine() == Some(Engine::PostgresBase);
         // The programs that run as the server's account start in `/`.
         target.path =
             Some(if is_cluster { absolute(place).to_string_lossy().into_owned() } else { place.clone() });
@@ -369,13 +369,13 @@ impl RestoreArgs {
             password_command: self.password_command.clone(),
             ..DatabaseSettings::default()
         })?;
-        Ok(Inherited::new(attachment.engine.as_deref().and_then(Engine::parse), password))
+        Ok(Inherited::new(attachment.engine(), password))
     }
 }
 
 /// Suggests what to do about `failure`, if its reason is known.
 fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Option<String> {
-    let engine = attachment.engine.as_deref().unwrap_or_default();
+    let engine = attachment.engine();
     if cause.is_some_and(Cause::is_acceptable) {
         let how =
             "remove the cause and repeat the command, or add --accept to put in place what could be loaded";
@@ -392,12 +392,12 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Opt
             |name: &String| format!("wait until the server in the container {name} answers, and repeat this");
         return Some(attachment.details.get("container").map_or(hint, wait));
     }
-    if engine == "postgres" && failure.message().contains(" does not exist\n") {
+    if engine == Some(Engine::Postgres) && failure.message().contains(" does not exist\n") {
         let why =
             "a function may refer to an object without its schema: `lifeboat man databases` says how to load";
         return Some(format!("{why} such a database"));
     }
-    if matches!(engine, "mysql" | "mariadb") && failure.message().contains(" denied") {
+    if matches!(engine, Some(Engine::Mysql | Engine::Mariadb)) && failure.message().contains(" denied") {
         let recorded = |name: &str| attachment.details.get(name).map(String::as_str);
         let socket = recorded("socket").unwrap_or("/run/mysqld/mysqld.sock");
         // The server authenticates its administrator by the client's Unix account.

@@ -8,6 +8,7 @@ use std::path::Path;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::plan::look::PATH;
+use crate::repo::snapshot::engine::Engine;
 use crate::sys::command::{Input, Invocation};
 use crate::sys::process::is_root;
 
@@ -21,14 +22,14 @@ const NO_SERVER: [&str; 4] = ["Is the server running", "Connection refused", "ER
 
 /// The command that starts a server of `engine` on this machine, if its programs are missing or a client's
 /// `message` means that none is running.
-pub fn how_to_start(engine: &str, message: &str, lacks_programs: bool) -> Option<String> {
+pub fn how_to_start(engine: Option<Engine>, message: &str, lacks_programs: bool) -> Option<String> {
     if !lacks_programs && !NO_SERVER.iter().any(|part| message.contains(part)) {
         return None;
     }
     let looked_for = looked_for(message);
-    let command = match engine {
-        "postgres" => postgres(Path::new("/"), looked_for),
-        "mariadb" | "mysql" => Some(mysql(engine, Path::new("/"))),
+    let command = match engine? {
+        Engine::Postgres => postgres(Path::new("/"), looked_for),
+        engine @ (Engine::Mariadb | Engine::Mysql) => Some(mysql(engine.name(), Path::new("/"))),
         _ => return None,
     };
     let place = looked_for.map(|place| format!("no server answers {place}; choose another with --to"));
@@ -46,13 +47,13 @@ fn looked_for(message: &str) -> Option<&str> {
 
 /// Starts an empty server if `message` shows that nothing is listening where Debian's packaged server would.
 /// Returns whether a server was started.
-pub fn start_empty(engine: &str, message: &str, context: &Context) -> Result<bool, Failure> {
+pub fn start_empty(engine: Option<Engine>, message: &str, context: &Context) -> Result<bool, Failure> {
     if !is_root() || !NO_SERVER.iter().any(|part| message.contains(part)) {
         return Ok(false);
     }
     let command = match engine {
-        "postgres" => looked_for(message).and_then(empty_postgres),
-        "mariadb" if message.contains("/run/mysqld/mysqld.sock'") => empty_mariadb(),
+        Some(Engine::Postgres) => looked_for(message).and_then(empty_postgres),
+        Some(Engine::Mariadb) if message.contains("/run/mysqld/mysqld.sock'") => empty_mariadb(),
         _ => None,
     };
     let Some(command) = command else { return Ok(false) };
@@ -179,7 +180,7 @@ mod tests {
 
     #[test]
     fn the_command_fits_what_is_installed() {
-        assert_eq!(how_to_start("postgres", "ERROR: the role is missing", false), None);
+        assert_eq!(how_to_start(Some(Engine::Postgres), "ERROR: the role is missing", false), None);
         let root = tempfile::tempdir().unwrap();
         let make = |path: &str| fs::create_dir_all(root.path().join(path)).unwrap();
         make("etc/debian_version");

@@ -19,7 +19,7 @@ use crate::plan::explain::{estimate, verdict};
 use crate::plan::forecast::State;
 use crate::plan::{explain, saved};
 use crate::sys::clock::SystemClock;
-use crate::system::database::task::Cause;
+use crate::system::action::task::Cause;
 use crate::text::{escape, format};
 
 /// Runs the command, and sends notifications as for a restore with the plan's name.

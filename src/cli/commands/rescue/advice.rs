@@ -16,7 +16,9 @@ use crate::cli::global::opening_options;
 use crate::drill::record::Drill;
 use crate::repo::read::IndexedRepository;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::choose::{SnapshotList, series};
+use crate::repo::snapshot::engine::Engine;
 use crate::repo::tree::EntryKind;
 use crate::repo::wal::base::has_window;
 use crate::rescue::record::{Finding, Problem, Rehearsal, Subject, Verdict};
@@ -41,11 +43,9 @@ pub fn annotate(job: &mut Rehearsal, snapshot_list: &SnapshotList) {
     let own: Vec<&Snapshot> = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).collect();
     for dump in own.into_iter().flat_map(|one| &one.attachments) {
         for finding in job.findings.iter_mut().filter(|finding| finding.is_about(&dump.name)) {
-            if let Some(how) = how_to_start(
-                dump.engine.as_deref().unwrap_or_default(),
-                &finding.why,
-                finding.problem == Problem::NotInstalled,
-            ) {
+            if let Some(how) =
+                how_to_start(dump.engine(), &finding.why, finding.problem == Problem::NotInstalled)
+            {
                 finding.why = format!("{}; {how}", finding.why.trim_end());
             }
         }
@@ -125,10 +125,10 @@ fn loading(job: &Rehearsal, name: &str, problem: &Problem, snapshot_list: &Snaps
     }
     let id = holder(snapshot_list, job, |one| has_dump(one, name))?;
     let own = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).flat_map(|one| &one.attachments);
-    let engine = own.filter(|dump| dump.name == name).find_map(|dump| dump.engine.as_deref());
+    let engine = own.filter(|dump| dump.name == name).find_map(Attachment::engine);
     let to = match (engine, problem) {
-        (Some("postgres-base"), _) => " --to DIR",
-        (Some("command"), _) => " --replace",
+        (Some(Engine::PostgresBase), _) => " --to DIR",
+        (Some(Engine::Command), _) => " --replace",
         // Replacing what is there might destroy what was just restored.
         (_, Problem::Occupied { .. } | Problem::Unconfirmed | Problem::Clash) => " --to ANOTHER-SERVER",
         _ => "",

@@ -41,7 +41,7 @@ use crate::sys::clock::SystemClock;
 use crate::sys::file::create_private_dir;
 use crate::sys::lock::{Lock, LockError};
 use crate::sys::process::with_variables;
-use crate::system::database::task::{Cause, Task};
+use crate::system::action::task::{Cause, Task};
 use crate::text::{escape, format};
 
 /// How long to wait for the processes of an interrupted session to exit.
@@ -197,7 +197,7 @@ fn expect_servers(
         let (Work::Action(action), Some(snapshot)) = (&step.work, snapshot) else { continue };
         let name = step.dump().map_or("", |dump| dump.name.as_str());
         let dump = snapshot.attachments.iter().find(|dump| dump.name == name);
-        let engine = dump.and_then(|dump| dump.engine.as_deref()).unwrap_or_default();
+        let engine = dump.and_then(|dump| dump.engine());
         let looked = Loader::new(reading, snapshot, &safeguards).execute(action, &Inherited::default());
         if let Some(hint) = looked
             .err()

@@ -15,7 +15,7 @@ use crate::plan::look::{LOADED_TIMES, existing};
 use crate::repo::snapshot::choose::SnapshotList;
 use crate::rescue::state::{Loading, loaded, loading_of};
 use crate::sys::space::free;
-use crate::system::database::task::Task;
+use crate::system::action::task::Task;
 use crate::text::{escape, format};
 
 /// Reports, per file system, the space that the databases need and the space left after restoring files.

@@ -7,7 +7,7 @@ use crate::cli::asking::answer;
 use crate::cli::commands::setup::Args;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
-use crate::system::database::running::{Running, servers};
+use crate::database::running::{Running, servers};
 use crate::text::escape;
 
 /// A server here is somebody's experiment, unless a source contains it.

@@ -16,13 +16,13 @@ use crate::cli::settings::database::DatabaseSettings;
 use crate::cli::settings::model::JobSettings;
 use crate::cli::values::parse_duration;
 use crate::cli::{databases, opening};
+use crate::database::archiver::{Archiving, Home, statement};
+use crate::database::client::Source;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::attachment::ContributeError;
 use crate::repo::wal::name::{Stored, folder_of};
 use crate::repo::wal::push::system_of;
 use crate::sys::process;
-use crate::system::database::archiver::{Archiving, Home, statement};
-use crate::system::database::client::Source;
 use crate::text::escape;
 
 /// The pause between two looks for the segment.

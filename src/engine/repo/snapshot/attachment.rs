@@ -12,6 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::base::limits;
 use crate::base::time::Timestamp;
+use crate::repo::snapshot::engine::Engine;
 
 /// The directory at the top of the snapshot's tree.
 pub const DIRECTORY: &str = ".lifeboat";
@@ -52,6 +53,13 @@ pub struct Attachment {
     /// Data left out of an otherwise usable attachment, as reported to [`Sink::lack`].
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub omissions: Vec<String>,
+}
+
+impl Attachment {
+    /// The kind of database; `None` if this is no dump, or one of a later version.
+    pub fn engine(&self) -> Option<Engine> {
+        self.engine.as_deref().and_then(Engine::parse)
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -3,6 +3,8 @@
 //! Such a copy is not of one moment, and may not start. The marks are files that a server has only while it runs,
 //! so they tell the same in a directory and in a snapshot, also of a server in a container.
 
+use crate::repo::snapshot::engine::Engine;
+
 use std::fmt;
 
 /// Servers that change their files in place. Redis is not among them: it replaces its file whole.
@@ -28,11 +30,11 @@ impl Family {
     }
 
     /// The family of a dump's engine.
-    pub fn of_engine(name: &str) -> Option<Self> {
-        match name {
-            "postgres" | "postgres-base" => Some(Family::Postgres),
-            "mysql" | "mariadb" => Some(Family::Mysql),
-            _ => None,
+    pub fn of_engine(engine: Engine) -> Option<Self> {
+        match engine {
+            Engine::Postgres | Engine::PostgresBase => Some(Family::Postgres),
+            Engine::Mysql | Engine::Mariadb => Some(Family::Mysql),
+            Engine::Sqlite | Engine::Redis | Engine::Command => None,
         }
     }
 }
@@ -57,7 +59,7 @@ pub struct LiveServer {
 /// A dump, as its settings or its attachment describe it.
 #[derive(Clone, Copy, Debug)]
 pub struct Dump<'a> {
-    pub engine: &'a str,
+    pub engine: Engine,
     pub host: Option<&'a str>,
 }
 
@@ -85,7 +87,8 @@ mod tests {
         let servers =
             [server(Family::Postgres, "/a"), server(Family::Postgres, "/b"), server(Family::Mysql, "/c")];
         let named = |dumps: &[(&str, Option<&str>)]| {
-            let dumps: Vec<Dump<'_>> = dumps.iter().map(|&(engine, host)| Dump { engine, host }).collect();
+            let dump = |&(engine, host)| Dump { engine: Engine::parse(engine).unwrap(), host };
+            let dumps: Vec<Dump<'_>> = dumps.iter().map(dump).collect();
             undumped(&servers, &dumps).iter().flat_map(|server| server.path.clone()).collect::<Vec<u8>>()
         };
         assert_eq!(named(&[("postgres", None), ("mariadb", Some("localhost"))]), b"/a/b");

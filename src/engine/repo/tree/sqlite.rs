@@ -4,6 +4,7 @@ use std::os::unix::ffi::OsStrExt as _;
 use std::path::Path;
 
 use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::snapshot::engine::Engine;
 
 /// The key in a dump's details for those of its database's files that changed while the backup read them.
 const TORN: &str = "torn_files";
@@ -21,7 +22,7 @@ pub fn main_of(log: &[u8]) -> Option<&[u8]> {
 
 /// The files on this machine that `dump` makes dispensable: none unless it is a whole dump of SQLite.
 pub fn dumped_files(dump: &Attachment) -> Vec<Vec<u8>> {
-    let is_whole = dump.engine.as_deref() == Some("sqlite") && dump.fault.is_none();
+    let is_whole = dump.engine() == Some(Engine::Sqlite) && dump.fault.is_none();
     let Some(path) = dump.details.get("path").filter(|_| is_whole).map(Path::new) else { return Vec::new() };
     let paths = [path.to_owned()].into_iter().chain(path.canonicalize());
     let ends = ["", "-wal", "-shm", "-journal"];

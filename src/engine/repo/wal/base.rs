@@ -9,9 +9,9 @@ use crate::base::role::Role;
 use crate::base::time::Timestamp;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::snapshot::engine::Engine;
 use crate::repo::wal::name::{Lsn, of_micros};
 
-pub const ENGINE: &str = "postgres-base";
 /// Details of the attachment: the cluster; the end of the backup by the server's clock, in microseconds since
 /// 1970; and how far back recoveries shall reach, in seconds.
 pub const SYSTEM: &str = "system_identifier";
@@ -40,7 +40,7 @@ impl Span {
     /// `None` unless `attachment` is a whole base backup with a known position. Earlier releases have not
     /// recorded when it finished, for which `stored` stands in.
     pub fn of(attachment: &Attachment, stored: Timestamp) -> Option<Self> {
-        if attachment.engine.as_deref() != Some(ENGINE) || attachment.fault.is_some() {
+        if attachment.engine() != Some(Engine::PostgresBase) || attachment.fault.is_some() {
             return None;
         }
         let (range, timeline) = attachment.position.as_deref()?.split_once(", timeline ")?;
@@ -108,5 +108,5 @@ pub fn spans(bases: &[Base<'_>]) -> Vec<Span> {
 
 /// True if the job that made `attachment` asks for recovery to a point in time.
 pub fn has_window(attachment: &Attachment) -> bool {
-    attachment.engine.as_deref() == Some(ENGINE) && attachment.details.contains_key(WINDOW)
+    attachment.engine() == Some(Engine::PostgresBase) && attachment.details.contains_key(WINDOW)
 }

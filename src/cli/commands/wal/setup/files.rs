@@ -15,6 +15,7 @@ use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
 use crate::cli::opening;
 use crate::cli::settings::model::JobSettings;
+use crate::database::archiver::{DIRECTORY, Home};
 use crate::repo::keys::keyring::Keyring;
 use crate::repo::keys::slots::contents::Contents;
 use crate::repo::keys::slots::{NewSlot, create_unlocked};
@@ -26,7 +27,6 @@ use crate::store::s3::options::S3Options;
 use crate::sys::clock::SystemClock;
 use crate::sys::file::{absolute, read_bounded};
 use crate::sys::quote;
-use crate::system::database::archiver::{DIRECTORY, Home};
 use crate::text::escape;
 
 const KEY: &str = "key";

@@ -109,7 +109,7 @@ impl History {
         let details = [(base::SYSTEM, SYSTEM.to_string()), (base::WINDOW, WINDOWS[job].to_string())];
         self.world.known().attachments.push(Attachment {
             name: format!("job{job}"),
-            engine: Some(base::ENGINE.into()),
+            engine: Some("postgres-base".into()),
             position: Some(format!("{start} to {end}, timeline 1")),
             details: details.map(|(name, value)| (name.to_owned(), value)).into(),
             ..Attachment::default()

@@ -1,0 +1,87 @@
+//! `manifest.json`: describes the dumps beside it, so they can be restored with or without Lifeboat.
+
+use std::collections::BTreeMap;
+
+use serde::{Deserialize, Serialize};
+
+use crate::database::client::{fault, file};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use crate::system::action::contents::Contents;
+
+pub const FILE: &str = "manifest.json";
+pub const SCHEMA: &str = "lifeboat.database/1";
+/// The manifest's role among the attachment's files.
+pub const ROLE: &str = "manifest";
+
+/// Counts PostgreSQL's tables, excluding temporary tables and those owned by extensions.
+pub const POSTGRES_TABLES: &str = "SELECT count(*) FROM pg_class c \
+    WHERE relkind IN ('r', 'p') AND relpersistence <> 't' \
+    AND relnamespace::regnamespace::text NOT IN ('pg_catalog', 'information_schema') \
+    AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
+
+/// Counts MySQL's tables in the current database, excluding the marker table created by a load.
+pub const MYSQL_TABLES: &str = "SELECT COUNT(*) FROM information_schema.tables \
+    WHERE table_schema = DATABASE() \
+    AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') \
+    AND table_name <> 'lifeboat_loaded'";
+
+/// The origin of a dump, and the expected results of queries on a restored database.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Manifest {
+    pub schema: String,
+    pub engine: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub version: Option<String>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub tool: Option<String>,
+    /// The dump's position in the server's log.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub position: Option<String>,
+    /// Commands that restore the dump using only the database's own tools, one per line.
+    pub restore: Vec<String>,
+    pub databases: Vec<Database>,
+    /// PostgreSQL only. False in older snapshots, whose row counts may be recorded against the wrong tables.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub counts_in_order: bool,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct Database {
+    pub name: String,
+    pub file: String,
+    /// Maps each query, such as `SELECT count(*) …`, to its result at the time of the dump.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub expect: BTreeMap<String, String>,
+    /// Checksums of what the server had, read apart from the dump but at the same moment.
+    #[serde(default, skip_serializing_if = "Contents::is_empty")]
+    pub contents: Contents,
+}
+
+impl Database {
+    /// The total row count of all tables.
+    pub fn rows(&self) -> u64 {
+        let is_of_rows = |query: &str| query != POSTGRES_TABLES && query != MYSQL_TABLES;
+        let counts = self.expect.iter().filter(|(query, _)| is_of_rows(query));
+        counts.filter_map(|(_, count)| count.parse().ok()).fold(0, u64::saturating_add)
+    }
+}
+
+impl Manifest {
+    pub fn of(attachment: &Attachment) -> Self {
+        Self {
+            schema: SCHEMA.into(),
+            engine: attachment.engine.clone().unwrap_or_default(),
+            version: attachment.version.clone(),
+            tool: attachment.tool.clone(),
+            position: attachment.position.clone(),
+            ..Self::default()
+        }
+    }
+
+    pub fn put(&self, sink: &mut dyn Sink) -> Result<(), ContributeError> {
+        let mut text =
+            serde_json::to_vec_pretty(self).map_err(|error| ContributeError(format!("{FILE}: {error}")))?;
+        text.push(b'\n');
+        sink.put(file(FILE, ROLE, ""), &mut text.as_slice()).map(drop).map_err(fault(FILE))
+    }
+}

@@ -1,0 +1,60 @@
+//! Floor 7: databases. It dumps them into a snapshot while they are in use, and loads them again.
+//!
+//! Each kind of database has a function that streams the output of the database's own program, uncompressed
+//! so that dumps deduplicate; only SQLite takes a temporary file. The guarantees of each are described at the
+//! top of its file. [`manifest`] is stored with a dump, and contains
+//! the data for checking a restored database; [`restore`] turns an attachment into actions.
+//!
+//! An incomplete dump is never accepted: the stream ends with an error unless the program succeeded, and a
+//! dump that contains an end mark or a checksum must have a valid one.
+//!
+//! Passwords are read in `cli`, `backup` decides when dumps are taken, and higher floors execute the actions.
+
+pub mod archiver;
+pub mod base_backup;
+pub mod caveats;
+pub mod client;
+pub mod command;
+pub mod manifest;
+pub mod mysql;
+pub mod postgres;
+pub mod rdb;
+pub mod redis;
+pub mod restore;
+pub mod running;
+pub mod spec;
+pub mod sqlite;
+pub mod throwaway;
+
+use crate::base::monitor::Interrupt;
+use crate::database::client::Source;
+use crate::database::spec::DatabaseSpec;
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Contributor, Necessity, Sink};
+use crate::repo::snapshot::engine::Engine;
+
+pub fn contributor(spec: &DatabaseSpec, interrupt: &Interrupt) -> Box<dyn Contributor> {
+    Box::new(Source { spec: spec.clone(), interrupt: interrupt.clone() })
+}
+
+impl Contributor for Source {
+    fn attachment(&self) -> Attachment {
+        self.spec.attachment()
+    }
+
+    fn necessity(&self) -> Necessity {
+        self.spec.necessity
+    }
+
+    fn contribute(&mut self, into: &mut Attachment, sink: &mut dyn Sink) -> Result<(), ContributeError> {
+        let dumped = match self.spec.engine {
+            Engine::Postgres => self.dump_postgres(into, sink),
+            Engine::PostgresBase => self.dump_cluster(into, sink),
+            Engine::Mysql | Engine::Mariadb => self.dump_mysql(into, sink),
+            Engine::Sqlite => self.dump_sqlite(into, sink),
+            Engine::Redis => self.dump_redis(into, sink),
+            Engine::Command => self.dump_output(into, sink),
+        };
+        self.spec.server.container.iter().for_each(|found| found.record(into));
+        dumped
+    }
+}

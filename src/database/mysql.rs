@@ -1,0 +1,393 @@
+//! MySQL and MariaDB with `mysqldump` or `mariadb-dump`: the tables of all databases from one transaction.
+//!
+//! `--single-transaction` reads InnoDB tables from one snapshot, so all databases in a dump are from the same
+//! moment, and writers are not blocked. Tables of other engines (MyISAM, Aria, MEMORY…) have no snapshots:
+//! each is dumped in its state at that time, and a warning names them. If the server keeps a binary log, the
+//! dump starts with the position of its snapshot, which is copied to the record.
+//!
+//! Where the dump program would change values, `exact` reads the rows in its place.
+//!
+//! Each database becomes two files, neither of which mentions the database's name: one for its tables, and
+//! one for its programs (views, routines, triggers and events). Tables can then be loaded beside the tables
+//! they replace; programs cannot be moved, so they are loaded last. Users and grants are in a separate file.
+//! The `mysql` database itself is not dumped, because it is incompatible with other server versions.
+
+pub mod compare;
+mod exact;
+mod hazards;
+mod programs;
+mod rights;
+mod schema;
+mod script;
+pub mod session;
+pub mod split;
+mod table;
+mod tables;
+pub mod through;
+mod users;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::Read;
+
+use crate::database::caveats;
+use crate::database::client::{Source, fault, file};
+use crate::database::manifest::{Database, MYSQL_TABLES, Manifest};
+use crate::database::mysql::exact::Moment;
+use crate::database::mysql::schema::Schema;
+use crate::database::mysql::script::unescaped;
+use crate::database::mysql::session::Session;
+use crate::database::mysql::split::{Contents, Split};
+pub use crate::database::mysql::table::quoted;
+use crate::database::spec::{Server, file_name};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::snapshot::engine::Engine;
+use crate::sys::command::Invocation;
+
+/// Options common to all table and program dumps.
+const SETTINGS: [&str; 6] = [
+    "--single-transaction",
+    "--quick",
+    "--hex-blob",
+    "--skip-dump-date",
+    "--default-character-set=utf8mb4",
+    "--max-allowed-packet=1G",
+];
+/// How the options begin that are about the connection, and that the client has too.
+const CONNECTING: [&str; 5] = ["--ssl", "--skip-ssl", "--tls", "--compress", "--protocol"];
+/// How the other options begin that do not affect a table's rows.
+const BESIDE_ROWS: [&str; 10] = [
+    "--ignore-table=",
+    "--no-tablespaces",
+    "--column-statistics",
+    "--skip-column-statistics",
+    "--max-allowed-packet",
+    "--single-transaction",
+    "--quick",
+    "--routines",
+    "--events",
+    "--triggers",
+];
+
+fn begins(option: &str, starts: &[&str]) -> bool {
+    starts.iter().any(|start| option.starts_with(start))
+}
+
+/// A server that is being dumped, and the programs for it.
+struct Reach<'a> {
+    dump: &'a str,
+    client: &'a str,
+    version: &'a str,
+    has_log: bool,
+}
+
+impl Source {
+    fn is_mariadb(&self) -> bool {
+        self.spec.engine == Engine::Mariadb
+    }
+
+    pub(super) fn rows(&self, client: &str, sql: &str) -> Result<Vec<Vec<String>>, ContributeError> {
+        let answer = self.ask(client_of(&self.spec.server, client), sql)?;
+        Ok(answer.lines().map(fields).collect())
+    }
+
+    /// Builds an invocation of the dump program.
+    fn dumping<'w>(&'w self, dump: &str, more: impl IntoIterator<Item = &'w str>) -> Invocation {
+        let options = self.spec.server.options.iter().map(String::as_str);
+        let words: Vec<&str> = SETTINGS.into_iter().chain(options).chain(more).collect();
+        with_server(&self.spec.server, dump, &words)
+    }
+
+    /// Starts the dump of all databases' tables, as one stream.
+    fn stream_tables(
+        &self,
+        reach: &Reach<'_>,
+        schemas: &[Schema],
+        into: &mut Attachment,
+        sink: &mut dyn Sink,
+    ) -> Result<Box<dyn Read>, ContributeError> {
+        let (delicate, options) = (self.delicate(reach.client, schemas)?, &self.spec.server.options);
+        let obstacle = options.iter().find(|it| !begins(it, &CONNECTING) && !begins(it, &BESIDE_ROWS));
+        let is_exact = delicate.is_any() && obstacle.is_none();
+        if let Some(option) = obstacle {
+            let why = format!("with the option {option}, rows are read by the dump program, which");
+            caveats::record(into, sink, &format!("{why} rounds FLOAT to six digits"), &delicate.rounded);
+            let what = format!("{why} changes characters that have no equal in Unicode");
+            caveats::record(into, sink, &what, &delicate.converted);
+        }
+        let mut words = vec!["--skip-triggers", "--skip-routines", "--skip-events", "--no-create-db"];
+        match (is_exact, self.is_mariadb()) {
+            (true, true) => words.push("--no-data"),
+            (true, false) => words.extend(["--no-data", "--set-gtid-purged=OFF"]),
+            (false, true) => {
+                words.extend(reach.has_log.then_some("--master-data=2"));
+                // Include the history of system-versioned tables. Older versions only warn about this option.
+                words.extend((!delicate.has_transaction_history).then_some("--loose-dump-history"));
+            }
+            (false, false) => {
+                words.extend(reach.has_log.then_some("--source-data=2"));
+                // Otherwise the dump would overwrite the record of executed transactions on the target server.
+                words.push("--set-gtid-purged=COMMENTED");
+            }
+        }
+        let ignored: Vec<String> =
+            schemas.iter().flat_map(|it| it.left_out().map(move |name| ignoring(it, name))).collect();
+        words.extend(ignored.iter().map(String::as_str).chain(["--databases"]));
+        words.extend(schemas.iter().map(|schema| schema.name.as_str()));
+        let dumping = self.dumping(reach.dump, words);
+        if !is_exact {
+            return Ok(Box::new(self.listen(dumping)?));
+        }
+        let mut client = client_of(&self.spec.server, reach.client);
+        let connecting = options.iter().map(String::as_str).filter(|it| begins(it, &CONNECTING));
+        client.arguments.extend(connecting.chain(session::OPTIONS).map(Into::into));
+        let begun =
+            Session::open(self.start(client)?).and_then(|it| Moment::begin(it, reach.version, reach.has_log));
+        // The definitions come second, so that their counters are not behind the rows.
+        let (moment, mut definitions) = (begun.map_err(fault("the dump"))?, Vec::new());
+        self.listen(dumping)?.read_to_end(&mut definitions).map_err(fault("the dump"))?;
+        Ok(Box::new(moment.fill(definitions)))
+    }
+
+    /// Dumps the tables of all databases, and returns what each contains.
+    fn tables(
+        &self,
+        reach: &Reach<'_>,
+        schemas: &[Schema],
+        into: &mut Attachment,
+        sink: &mut dyn Sink,
+    ) -> Result<BTreeMap<String, Contents>, ContributeError> {
+        let output = self.stream_tables(reach, schemas, into, sink)?;
+        let failed = fault("the dump");
+        let mut split = Split::new(output).map_err(&failed)?;
+        let preamble = std::mem::take(&mut split.preamble);
+        let mut all: BTreeMap<String, Contents> = BTreeMap::new();
+        while let Some(name) = split.next_database().map_err(&failed)? {
+            let Some(schema) = schemas.iter().find(|schema| schema.name == name) else {
+                return Err(ContributeError(format!(
+                    "the dump contains a database {name:?} that was not requested"
+                )));
+            };
+            let head = [&preamble[..], schema.character_set.as_bytes()].concat();
+            let about = file(format!("{}.sql", file_name(&name)), "dump", &name);
+            sink.put(about, &mut head.chain(&mut split)).map_err(fault(&name))?;
+            all.insert(name, std::mem::take(&mut split.contents));
+        }
+        let named = |pick: fn(&Contents) -> &BTreeSet<String>| -> Vec<String> {
+            all.iter()
+                .flat_map(|(name, its)| pick(its).iter().map(move |one| format!("{name}.{one}")))
+                .collect()
+        };
+        let what = "these tables show rows that are stored elsewhere, so only their definitions are dumped";
+        caveats::record(into, sink, what, &named(|its| &its.indirect));
+        let what = "the history of these tables cannot be loaded, so only their current rows are dumped";
+        caveats::record(into, sink, what, &named(|its| &its.lacks_history));
+        into.position = position(&preamble, &split.tail);
+        match schemas.iter().find(|schema| !all.contains_key(&schema.name)) {
+            Some(schema) => Err(ContributeError(format!("the dump lacks the database {:?}", schema.name))),
+            None => Ok(all),
+        }
+    }
+
+    /// Dumps views, routines, triggers and events of one database.
+    fn programs(
+        &self,
+        dump: &str,
+        schema: &Schema,
+        defaults: &str,
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        // mysqldump inspects every view, whatever it is dumping, and fails at the first broken view.
+        let broken = schema.broken().map(|name| ignoring(schema, name));
+        // The dump would otherwise claim transactions that the target server has not seen.
+        let broken = broken.chain((!self.is_mariadb()).then(|| "--set-gtid-purged=OFF".to_owned()));
+        let general: Vec<String> = broken.collect();
+        let general = || general.iter().map(String::as_str);
+        let bare = ["--no-data", "--no-create-info", "--no-create-db", "--add-drop-trigger"].into_iter();
+        let bare = bare.chain(["--routines", "--triggers", "--events"]).chain(general());
+        let programs = self.listen(self.dumping(dump, bare.chain([schema.name.as_str()])))?;
+        let about = file(format!("{}.programs.sql", file_name(&schema.name)), "programs", &schema.name);
+        let head = [schema.character_set.as_str(), schema.properties.as_str(), defaults].concat();
+        let mut text = head.as_bytes().chain(programs);
+        // Views come last, because they may call functions.
+        let put = if schema.views.is_empty() {
+            sink.put(about, &mut text)
+        } else {
+            let words = ["--no-data", "--skip-triggers"].into_iter().chain(general()).chain([&*schema.name]);
+            let words = words.chain(schema.views.iter().map(String::as_str));
+            let views = self.listen(self.dumping(dump, words))?;
+            sink.put(about, &mut text.chain(views))
+        };
+        put.map(drop).map_err(fault(format!("views, routines, triggers and events of {}", schema.name)))
+    }
+
+    pub(super) fn dump_mysql(
+        &self,
+        into: &mut Attachment,
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        let (dumpers, clients) = programs(self.spec.engine);
+        let (dump, tool) = self.first_of(dumpers)?;
+        let (client, _) = self.first_of(clients)?;
+        into.tool = Some(tool);
+        let facts = self.rows(client, "SELECT VERSION(), @@log_bin, @@datadir")?;
+        let [version, log, directory] = facts.first().map(Vec::as_slice).unwrap_or_default() else {
+            return Err(ContributeError(format!("unexpected answer from {client}: {facts:?}")));
+        };
+        into.version = Some(version.clone());
+        into.details.insert("data_directory".into(), directory.trim_end_matches('/').to_owned());
+        let mut schemas = self.schemas(client, sink)?;
+        self.check_rights(client, version, &schemas, sink)?;
+        self.warn_of_tables(client, &schemas, sink)?;
+        if self.spec.globals {
+            self.users(client, dump, sink).map_err(|error| {
+                let hint = "dumping users needs an account that may read them; `globals = false` leaves \
+                    them out";
+                ContributeError(format!("{error} ({hint})"))
+            })?;
+        }
+        if schemas.is_empty() {
+            sink.warn(&format!("database {}: the server has only system databases", self.spec.name));
+            return Ok(());
+        }
+        self.part_tables(client, &mut schemas, sink)?;
+        self.name_dependent_views(client, &schemas, into, sink)?;
+        self.name_read_only(client, &schemas, into, sink)?;
+        let reach = Reach { dump, client, version, has_log: log == "1" };
+        let contents = self.tables(&reach, &schemas, into, sink)?;
+        let mut manifest = Manifest::of(into);
+        for schema in &schemas {
+            let contents = &contents[&schema.name];
+            self.programs(dump, schema, &contents.defaults, sink)?;
+            let (name, file) = (quoted(&schema.name), file_name(&schema.name));
+            manifest.restore.push(format!("{client} -e 'CREATE DATABASE {name}'"));
+            manifest.restore.push(format!("{client} {:?} < {file:?}.sql", schema.name));
+            let count = |(table, rows): (&String, &u64)| {
+                let history = if contents.with_history.contains(table) { " FOR SYSTEM_TIME ALL" } else { "" };
+                (format!("SELECT COUNT(*) FROM {}{history}", quoted(table)), rows.to_string())
+            };
+            // Also compare the table count, so that a database without tables is still verified.
+            let tables = (MYSQL_TABLES.to_owned(), contents.rows.len().to_string());
+            let own = contents.rows.iter().filter(|(table, _)| !contents.indirect.contains(*table));
+            let expect =
+                if self.spec.verify { own.map(count).chain([tables]).collect() } else { BTreeMap::new() };
+            let file = format!("{file}.sql");
+            manifest.databases.push(Database {
+                name: schema.name.clone(),
+                file,
+                expect,
+                ..Database::default()
+            });
+        }
+        if self.spec.globals {
+            manifest.restore.push(format!("{client} --force < users.sql"));
+        }
+        for schema in &schemas {
+            let file = file_name(&schema.name);
+            manifest.restore.push(format!("{client} {:?} < {file:?}.programs.sql", schema.name));
+        }
+        manifest.put(sink)
+    }
+}
+
+fn ignoring(schema: &Schema, table: &str) -> String {
+    format!("--ignore-table={}.{table}", schema.name)
+}
+
+/// The values in a line that the client prints.
+fn fields(line: &str) -> Vec<String> {
+    line.split('\t').map(|value| String::from_utf8_lossy(&unescaped(value.as_bytes())).into_owned()).collect()
+}
+
+/// Quotes `text` as an SQL literal.
+pub fn literal(text: &str) -> String {
+    format!("'{}'", text.replace('\\', "\\\\").replace('\'', "''"))
+}
+
+/// The possible names of the dump program and of the client.
+pub fn programs(engine: Engine) -> (&'static [&'static str], &'static [&'static str]) {
+    match engine {
+        Engine::Mysql => (&["mysqldump"], &["mysql"]),
+        _ => (&["mariadb-dump", "mysqldump"], &["mariadb", "mysql"]),
+    }
+}
+
+/// Builds an invocation of `program`, with the connection options before `arguments`.
+pub fn with_server(server: &Server, program: &str, arguments: &[&str]) -> Invocation {
+    let mut words: Vec<String> = Vec::new();
+    // `--defaults-extra-file` must be the first option.
+    words.extend(
+        server.credentials_file.as_ref().map(|file| format!("--defaults-extra-file={}", file.display())),
+    );
+    words.extend(server.socket.as_ref().map(|socket| format!("--socket={}", socket.display())));
+    words.extend(server.host.as_ref().map(|host| format!("--host={host}")));
+    words.extend(server.port.map(|port| format!("--port={port}")));
+    words.extend(server.user.as_ref().map(|user| format!("--user={user}")));
+    words.extend(arguments.iter().map(|word| (*word).to_owned()));
+    let invocation = server.invocation(program, words);
+    match &server.password {
+        Some(password) => invocation.variable("MYSQL_PWD", password.expose()),
+        None => invocation,
+    }
+}
+
+/// Builds an invocation of the client that prints plain, tab-separated rows.
+pub fn client_of(server: &Server, client: &str) -> Invocation {
+    with_server(server, client, &["--batch", "--skip-column-names", "--default-character-set=utf8mb4"])
+}
+
+/// The GTID and binary log position recorded in a dump, where present.
+fn position(head: &[u8], tail: &[u8]) -> Option<String> {
+    let (head, tail) = (String::from_utf8_lossy(head), String::from_utf8_lossy(tail));
+    let between = |text: &str, mark: &str| {
+        let rest = text.split_once(mark)?.1.trim_start_matches(['=', ' ', '\'']);
+        let end = rest.find(['\'', ';', ',']).unwrap_or(rest.len());
+        Some(rest[..end].replace('\n', "")).filter(|text| !text.is_empty())
+    };
+    let either =
+        |marks: &[&str]| marks.iter().find_map(|mark| between(&head, mark).or_else(|| between(&tail, mark)));
+    let gtid = either(&["gtid_slave_pos", "GTID_PURGED=/*!80000 '+'*/", "GTID_PURGED"]);
+    let log =
+        either(&["MASTER_LOG_FILE", "SOURCE_LOG_FILE"]).zip(either(&["MASTER_LOG_POS", "SOURCE_LOG_POS"]));
+    match (gtid, log) {
+        (None, None) => None,
+        (gtid, log) => {
+            let log = log.map(|(file, at)| format!("{file}:{at}"));
+            let parts = [gtid.map(|gtid| format!("GTID {gtid}")), log];
+            Some(parts.into_iter().flatten().collect::<Vec<_>>().join(", "))
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_dump_tells_its_position_as_mariadb_and_as_mysql_write_it() {
+        let head = b"-- x\n-- CHANGE MASTER TO MASTER_LOG_FILE='bin.000001', MASTER_LOG_POS=1645;\n";
+        let tail = b"--\n-- SET GLOBAL gtid_slave_pos='0-1-8';\n-- Dump completed";
+        assert_eq!(position(head, tail).as_deref(), Some("GTID 0-1-8, bin.000001:1645"));
+        let mysql = b"/* SET @@GLOBAL.GTID_PURGED=/*!80000 '+'*/ '3E11FA47-71CA:1-5,\nA:1';*/\n\
+            -- CHANGE REPLICATION SOURCE TO SOURCE_LOG_FILE='binlog.000002', SOURCE_LOG_POS=157;\n";
+        assert_eq!(position(mysql, b"").as_deref(), Some("GTID 3E11FA47-71CA:1-5, binlog.000002:157"));
+        assert_eq!(position(b"-- MariaDB dump", b""), None);
+    }
+
+    #[test]
+    fn values_are_what_they_were_before_the_client_escaped_them() {
+        assert_eq!(fields(r"a\\b\tc\nd\0\\n"), ["a\\b\tc\nd\0\\n"]);
+    }
+
+    #[test]
+    fn the_file_of_credentials_comes_first_and_no_password_is_an_argument() {
+        let server = Server {
+            credentials_file: Some("/etc/my.cnf".into()),
+            password: Some(crate::base::secret::SecretText::new("hunter2".into())),
+            user: Some("backup".into()),
+            ..Server::default()
+        };
+        let shown = client_of(&server, "mariadb").display();
+        assert!(shown.starts_with("mariadb --defaults-extra-file=/etc/my.cnf --user=backup"), "{shown}");
+        assert!(!shown.contains("hunter2"));
+    }
+}

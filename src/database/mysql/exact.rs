@@ -1,0 +1,185 @@
+//! Reads the rows of a dump without the dump program, where that program would change them.
+//!
+//! It converts all text to one character set, and the server prints six digits of a `FLOAT`. Neither can be
+//! set per column, and a second connection would see another moment. So if any table has such a column, one
+//! session reads the rows of all tables from one snapshot, and the dump program only supplies definitions.
+//! The result is SQL in the program's own form, which the server's client loads as usual.
+
+use std::io::{self, Read};
+
+use crate::database::mysql::script::{EXACT, HISTORY, Piece, Produced, Script, push_hex, push_string};
+use crate::database::mysql::session::{Session, selection};
+use crate::database::mysql::table::{Column, Kind, Table, quoted};
+
+/// A statement is ended once it has this size.
+const STATEMENT_BYTES: usize = 512 << 10;
+
+/// A transaction that sees one moment of all databases.
+pub struct Moment {
+    session: Session,
+    /// Comments with the moment's position in the binary log, as the dump program writes them.
+    position: String,
+    /// Whether the server can load the history of system-versioned tables.
+    loads_history: bool,
+}
+
+impl Moment {
+    pub fn begin(mut session: Session, version: &str, has_log: bool) -> io::Result<Self> {
+        let is_mariadb = version.contains("MariaDB");
+        // Only MariaDB knows the position of a snapshot. MySQL's writers wait until it has been read.
+        let locks = has_log && !is_mariadb;
+        session.ask("SET time_zone = '+00:00'; SET SESSION TRANSACTION ISOLATION LEVEL REPEATABLE READ")?;
+        let loads_history =
+            !session.ask("SHOW VARIABLES LIKE 'system_versioning_insert_history'")?.is_empty();
+        if locks {
+            session.ask("FLUSH LOCAL TABLES; FLUSH TABLES WITH READ LOCK")?;
+        }
+        session.ask("START TRANSACTION WITH CONSISTENT SNAPSHOT")?;
+        let position = match (has_log, is_mariadb) {
+            (false, _) => String::new(),
+            (true, true) => mariadb_position(&mut session)?,
+            (true, false) => mysql_position(&mut session)?,
+        };
+        session.ask(if locks { "UNLOCK TABLES; SAVEPOINT one" } else { "SAVEPOINT one" })?;
+        Ok(Self { session, position, loads_history })
+    }
+
+    /// `definitions`, a dump without rows, with the rows of each table after its definition.
+    pub fn fill(mut self, definitions: Vec<u8>) -> impl Read {
+        let mut script = Script::new(io::Cursor::new(definitions));
+        let (mut database, mut rows) = (None::<String>, None::<Rows>);
+        Produced::new(move |out: &mut Vec<u8>| {
+            if let Some(open) = &rows {
+                if !self.more_rows(open, out)? {
+                    rows = None;
+                }
+                return Ok(true);
+            }
+            let Some(piece) = script.advance()? else { return Ok(false) };
+            if let Some((name, _)) = script.named("USE ") {
+                if database.is_none() {
+                    out.extend_from_slice([EXACT, &self.position, "\n"].concat().as_bytes());
+                }
+                database = Some(quoted(&name));
+            }
+            out.extend_from_slice(&script.text);
+            if let (Piece::Table(table), Some(database)) = (piece, &database)
+                && !table.is_indirect()
+            {
+                rows = Some(self.begin_rows(database, &table, out)?);
+            }
+            Ok(true)
+        })
+    }
+
+    fn begin_rows(&mut self, database: &str, table: &Table, out: &mut Vec<u8>) -> io::Result<Rows> {
+        let has_history = table.is_versioned && self.loads_history && !table.has_transaction_history();
+        let is_wanted = |column: &&Column| !column.is_computed && (has_history || !column.is_period);
+        let mut columns: Vec<Column> = table.columns.iter().filter(is_wanted).cloned().collect();
+        if has_history && !columns.iter().any(|column| column.is_period) {
+            columns.extend(["row_start", "row_end"].map(Column::implicit));
+        }
+        let name = quoted(&table.name);
+        let names: Vec<String> = columns.iter().map(|column| quoted(&column.name)).collect();
+        let mut before = "/*!50503 SET character_set_client = utf8mb4 */;\n".to_owned();
+        let mut after = format!("/*!40000 ALTER TABLE {name} ENABLE KEYS */;\nUNLOCK TABLES;\n");
+        if has_history {
+            let setting = "@@session.system_versioning_insert_history";
+            before += &format!("{HISTORY}{setting}, {setting}=1 */;\n");
+            after += &format!("/*M!101100 SET {setting}=@old_system_versioning_insert_history */;\n");
+        }
+        before += &format!("LOCK TABLES {name} WRITE;\n/*!40000 ALTER TABLE {name} DISABLE KEYS */;\n");
+        out.extend_from_slice(before.as_bytes());
+        let from = format!("{database}.{name}");
+        let all = if has_history { " FOR SYSTEM_TIME ALL" } else { "" };
+        self.session.send(&selection(&columns, &format!("{from}{all}"), true))?;
+        Ok(Rows { head: format!("INSERT INTO {name} ({}) VALUES\n", names.join(", ")), from, columns, after })
+    }
+
+    /// Writes one statement. Returns false if it has the table's last rows.
+    fn more_rows(&mut self, rows: &Rows, out: &mut Vec<u8>) -> io::Result<bool> {
+        let named = |error: io::Error| io::Error::other(format!("cannot read {}: {error}", rows.from));
+        let mut has_more = true;
+        while out.len() < STATEMENT_BYTES {
+            let Some(row) = self.session.next_row(rows.columns.len()).map_err(named)? else {
+                has_more = false;
+                break;
+            };
+            out.extend_from_slice(if out.is_empty() { rows.head.as_bytes() } else { b",\n" });
+            out.push(b'(');
+            for (index, (column, value)) in rows.columns.iter().zip(&row).enumerate() {
+                if index > 0 {
+                    out.push(b',');
+                }
+                push_value(out, column, value.as_deref());
+            }
+            out.push(b')');
+        }
+        if !out.is_empty() {
+            out.extend_from_slice(b";\n");
+        }
+        if !has_more {
+            out.extend_from_slice(rows.after.as_bytes());
+            // Release the table, or a statement that alters it would wait for the whole dump.
+            self.session.ask("ROLLBACK TO SAVEPOINT one")?;
+        }
+        Ok(has_more)
+    }
+}
+
+/// A table whose rows are being written.
+struct Rows {
+    from: String,
+    columns: Vec<Column>,
+    /// The start of each statement.
+    head: String,
+    /// The statements after the last row.
+    after: String,
+}
+
+fn push_value(out: &mut Vec<u8>, column: &Column, value: Option<&[u8]>) {
+    let Some(bytes) = value else { return out.extend_from_slice(b"NULL") };
+    let is_readable = || match column.character_set.as_str() {
+        "latin1" | "ascii" => bytes.is_ascii(),
+        _ => column.is_utf8(),
+    };
+    match column.kind {
+        Kind::Number | Kind::Double | Kind::Float => out.extend_from_slice(bytes),
+        Kind::Choice if !column.is_utf8() => out.extend_from_slice(bytes),
+        Kind::Bytes => push_hex(out, bytes),
+        Kind::Text if !is_readable() => push_hex(out, bytes),
+        Kind::Text | Kind::Choice | Kind::Json | Kind::Other => push_string(out, bytes),
+    }
+}
+
+/// The field `column` of the row `row`, or nothing.
+fn field(rows: &[Vec<String>], row: usize, column: usize) -> &str {
+    rows.get(row).and_then(|row| row.get(column)).map_or("", String::as_str)
+}
+
+fn mariadb_position(session: &mut Session) -> io::Result<String> {
+    let status = session
+        .ask("SHOW STATUS LIKE 'binlog_snapshot_file'; SHOW STATUS LIKE 'binlog_snapshot_position'")?;
+    let (mut file, at) = (Vec::new(), field(&status, 1, 1));
+    push_string(&mut file, field(&status, 0, 1).as_bytes());
+    let file = String::from_utf8_lossy(&file);
+    let gtid = session.ask(&format!("SELECT COALESCE(BINLOG_GTID_POS({file}, {at}), '')"))?;
+    Ok(format!(
+        "-- CHANGE MASTER TO MASTER_LOG_FILE={file}, MASTER_LOG_POS={at};\n\
+         -- SET GLOBAL gtid_slave_pos='{}';\n",
+        field(&gtid, 0, 0)
+    ))
+}
+
+fn mysql_position(session: &mut Session) -> io::Result<String> {
+    // The statement has had another name since version 8.2.
+    let version = session.ask("SELECT 0 /*!80200 + 1 */")?;
+    let is_new = field(&version, 0, 0) == "1";
+    let status = session.ask(if is_new { "SHOW BINARY LOG STATUS" } else { "SHOW MASTER STATUS" })?;
+    let (file, at) = (field(&status, 0, 0), field(&status, 0, 1));
+    let gtid = match field(&status, 0, 4) {
+        "" => String::new(),
+        set => format!("/* SET @@GLOBAL.GTID_PURGED='+{set}';*/\n"),
+    };
+    Ok(format!("{gtid}-- CHANGE REPLICATION SOURCE TO SOURCE_LOG_FILE='{file}', SOURCE_LOG_POS={at};\n"))
+}

@@ -1,0 +1,147 @@
+//! Looks at the tables before a dump, for what would stop the dump or come back differently.
+
+use std::time::Duration;
+
+use crate::database::caveats;
+use crate::database::client::Source;
+use crate::database::mysql::schema::Schema;
+use crate::database::mysql::table::{is_indirect, quoted};
+use crate::database::mysql::{client_of, fields, literal};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+
+/// Time limit for opening every table, which waits for locks as the dump itself would.
+const PROBE_LIMIT: Duration = Duration::from_secs(6 * 3600);
+/// The server's error for a table that has been dropped since it was listed.
+const NO_SUCH_TABLE: &str = "1146";
+
+/// Columns whose values the dump program changes, as `database.table (column)`.
+#[derive(Default)]
+pub struct Delicate {
+    /// Of type `FLOAT`.
+    pub rounded: Vec<String>,
+    /// In a character set that does not survive the way through UTF-8.
+    pub converted: Vec<String>,
+    /// Whether some history is ordered by transaction ids, which makes the program refuse all history.
+    pub has_transaction_history: bool,
+}
+
+impl Delicate {
+    pub fn is_any(&self) -> bool {
+        self.has_transaction_history || !self.rounded.is_empty() || !self.converted.is_empty()
+    }
+}
+
+/// The names of `schemas` as a list in SQL.
+fn list(schemas: &[Schema]) -> String {
+    schemas.iter().map(|schema| literal(&schema.name)).collect::<Vec<_>>().join(", ")
+}
+
+impl Source {
+    /// Sets aside the tables that the server cannot read, so that they do not stop the dump of the others.
+    pub(super) fn part_tables(
+        &self,
+        client: &str,
+        schemas: &mut [Schema],
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        let query = "SELECT table_schema, table_name, engine FROM information_schema.tables \
+             WHERE table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND table_schema IN";
+        let listed = self.rows(client, &format!("{query} ({}) ORDER BY 1, 2", list(schemas)))?;
+        let is_ignored = |row: &[String]| {
+            let name = format!("{}.{}", row[0], row[1]);
+            self.spec.server.options.iter().any(|it| it.rsplit('=').next() == Some(name.as_str()))
+        };
+        let is_read = |row: &&Vec<String>| row.len() == 3 && !is_indirect(&row[2]) && !is_ignored(row);
+        let probe = |row: &Vec<String>| {
+            let names = format!("{}, {}", literal(&row[0]), literal(&row[1]));
+            format!(
+                "SELECT {names}; SELECT 1 FROM {}.{} LIMIT 1; SHOW ERRORS;\n",
+                quoted(&row[0]),
+                quoted(&row[1])
+            )
+        };
+        let probes: String = listed.iter().filter(is_read).map(probe).collect();
+        let mut invocation = client_of(&self.spec.server, client);
+        invocation.arguments.push("--force".into());
+        let answer = self.ask(invocation.within(self.spec.time_limit.unwrap_or(PROBE_LIMIT)), &probes)?;
+        let mut probed = None;
+        for row in answer.lines().map(fields) {
+            match &row[..] {
+                [database, table] => probed = Some((database.clone(), table.clone())),
+                [_, code, why] if code != NO_SUCH_TABLE => {
+                    let Some((database, table)) = probed.take() else { continue };
+                    let Some(schema) = schemas.iter_mut().find(|it| it.name == database) else { continue };
+                    sink.lack(&format!(
+                        "the table {database}.{table} is not dumped, because it cannot be read: {why}"
+                    ));
+                    schema.unreadable.push(table);
+                }
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn delicate(&self, client: &str, schemas: &[Schema]) -> Result<Delicate, ContributeError> {
+        let query = "SELECT table_schema, table_name, column_name, data_type FROM information_schema.columns \
+             WHERE (data_type = 'float' AND column_type NOT LIKE '%(%' \
+             OR character_set_name NOT IN ('utf8', 'utf8mb3', 'utf8mb4', 'latin1', 'binary') \
+             /*M!100304 OR data_type = 'bigint' AND generation_expression = 'ROW START' */) \
+             AND table_schema IN";
+        let mut delicate = Delicate::default();
+        for row in self.rows(client, &format!("{query} ({}) ORDER BY 1, 2, 3", list(schemas)))? {
+            let [database, table, column, kind] = &row[..] else { continue };
+            let is_dumped =
+                |schema: &Schema| schema.name == *database && schema.left_out().all(|it| it != table);
+            match kind.as_str() {
+                _ if !schemas.iter().any(is_dumped) => {}
+                "bigint" => delicate.has_transaction_history = true,
+                "float" => delicate.rounded.push(format!("{database}.{table} ({column})")),
+                _ => delicate.converted.push(format!("{database}.{table} ({column})")),
+            }
+        }
+        Ok(delicate)
+    }
+
+    /// Names MySQL's read-only databases. A load that restored the flag could not be repeated or replaced.
+    pub(super) fn name_read_only(
+        &self,
+        client: &str,
+        schemas: &[Schema],
+        into: &mut Attachment,
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        let query = "SELECT '' FROM DUAL WHERE FALSE /*!80022 UNION SELECT schema_name \
+             FROM information_schema.schemata_extensions WHERE options LIKE '%READ ONLY=1%' */";
+        let mut names = self.rows(client, query)?.concat();
+        names.retain(|name| schemas.iter().any(|schema| schema.name == *name));
+        caveats::record(into, sink, "these databases are read-only, and come back writable", &names);
+        Ok(())
+    }
+
+    /// Names the views that cannot be created from this dump alone.
+    pub(super) fn name_dependent_views(
+        &self,
+        client: &str,
+        schemas: &[Schema],
+        into: &mut Attachment,
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        if self.spec.databases.is_empty() && self.spec.exclude.is_empty() {
+            return Ok(());
+        }
+        let query = format!(
+            "SELECT table_schema, table_name, schema_name FROM information_schema.views \
+             JOIN information_schema.schemata ON LOCATE(CAST(CONCAT('`', schema_name, '`.`') AS BINARY), \
+             CAST(view_definition AS BINARY)) > 0 WHERE table_schema IN ({0}) AND schema_name NOT IN \
+             ({0}, 'information_schema', 'mysql', 'performance_schema', 'sys') ORDER BY 1, 2, 3",
+            list(schemas)
+        );
+        let rows = self.rows(client, &query)?;
+        let named = |row: &Vec<String>| format!("{}.{} ({})", row[0], row[1], row[2]);
+        let views: Vec<String> = rows.iter().filter(|row| row.len() == 3).map(named).collect();
+        let what = "these views can be restored only where a database exists that is not in this dump";
+        caveats::record(into, sink, what, &views);
+        Ok(())
+    }
+}

@@ -1,0 +1,236 @@
+//! Prepares the dump of a database's views, routines, triggers and events for the client that loads it.
+//!
+//! Their text may name their own database. In a copy under another name, that would read or change the
+//! original, so such names are replaced, and events are created disabled. Names within strings stay.
+
+use std::ops::Range;
+
+use crate::database::mysql::script::corrected;
+use crate::database::mysql::table::{identifier, quoted};
+use crate::system::action::through::Scope;
+
+/// The words after which a qualified name is that of a table or program, not of a column.
+const BEFORE_OBJECTS: [&str; 11] = [
+    "FROM",
+    "JOIN",
+    "STRAIGHT_JOIN",
+    "INTO",
+    "UPDATE",
+    "TABLE",
+    "TRIGGER",
+    "CALL",
+    "NEXTVAL",
+    "LASTVAL",
+    "FOR",
+];
+
+/// The SQL that creates what `scope` includes of `dump`: everything, or the triggers and defaults of tables.
+pub fn prepared(dump: &[u8], scope: &Scope) -> Vec<u8> {
+    let (mut out, mut dropping) = (Vec::new(), &b""[..]);
+    for text in statements(dump) {
+        let statement = Statement::new(text);
+        if !scope.is_whole() {
+            if statement.begins(&["DROP", "TRIGGER"]) {
+                dropping = text.trim_ascii_end();
+            }
+            let is_frame = statement.begins(&["SET"]) || statement.begins(&["DELIMITER"]);
+            if !is_frame && !statement.table().is_some_and(|table| scope.has(table)) {
+                continue;
+            }
+            if statement.creates("TRIGGER") && !dropping.is_empty() {
+                // The delimiter has changed since that line.
+                out.extend([std::mem::take(&mut dropping), b";\n"].concat());
+            }
+        }
+        out.extend(corrected(text).unwrap_or_else(|| statement.moved(scope)));
+    }
+    out
+}
+
+/// The SQL that creates the routines of `dump`, and stand-ins for its views, where they are missing. The
+/// views of other databases can then refer to them, whichever database comes first.
+pub fn stand_ins(dump: &[u8]) -> Vec<u8> {
+    let is_wanted = |text: &&[u8]| {
+        let statement = Statement::new(text);
+        let is_final_view = statement.begins(&["CREATE", "ALGORITHM"]);
+        !(statement.begins(&["DROP"])
+            || statement.creates("TRIGGER")
+            || statement.creates("EVENT")
+            || is_final_view)
+    };
+    statements(dump).into_iter().filter(is_wanted).flatten().copied().collect()
+}
+
+/// The grants on the chosen tables in `users`, a dump of users.
+pub fn grants(users: &[u8], scope: &Scope) -> Vec<u8> {
+    let place = |table: &String| format!(" ON {}.{} TO ", quoted(&scope.from), quoted(table));
+    let places: Vec<String> = scope.tables.iter().map(place).collect();
+    let is_wanted = |line: &&[u8]| {
+        let line = String::from_utf8_lossy(line);
+        line.starts_with("GRANT ") && places.iter().any(|place| line.contains(place))
+    };
+    users.split_inclusive(|byte| *byte == b'\n').filter(is_wanted).flatten().copied().collect()
+}
+
+/// Cuts `dump` into statements and lines of comment.
+fn statements(dump: &[u8]) -> Vec<&[u8]> {
+    let (mut all, mut start, mut end, mut delimiter) = (Vec::new(), 0, 0, &b";"[..]);
+    for line in dump.split_inclusive(|byte| *byte == b'\n') {
+        let (is_first, text) = (start == end, line.trim_ascii_end());
+        end += line.len();
+        if let Some(new) = text.strip_prefix(b"DELIMITER ").filter(|_| is_first) {
+            delimiter = new;
+        }
+        let is_comment = text.is_empty() || text.starts_with(b"--") || text.starts_with(b"/*M!999999");
+        if text.ends_with(delimiter) || is_first && is_comment || end == dump.len() {
+            all.push(&dump[start..end]);
+            start = end;
+        }
+    }
+    all
+}
+
+/// A name, a keyword or a sign.
+struct Token {
+    place: Range<usize>,
+    text: String,
+    is_quoted: bool,
+}
+
+struct Statement<'a> {
+    text: &'a [u8],
+    /// Without strings and comments, but with what versioned comments such as `/*!50003 … */` contain.
+    tokens: Vec<Token>,
+}
+
+impl<'a> Statement<'a> {
+    fn new(text: &'a [u8]) -> Self {
+        let (mut tokens, mut at) = (Vec::new(), 0);
+        while at < text.len() {
+            let rest = &text[at..];
+            if let Some(len) = ignored(rest) {
+                at += len;
+                continue;
+            }
+            let (word, len) = identifier(rest).unwrap_or_else(|| (char::from(rest[0]).into(), 1));
+            tokens.push(Token { place: at..at + len, text: word, is_quoted: b"`\"".contains(&rest[0]) });
+            at += len;
+        }
+        Self { text, tokens }
+    }
+
+    fn is(&self, index: usize, word: &str) -> bool {
+        self.tokens.get(index).is_some_and(|token| !token.is_quoted && token.text.eq_ignore_ascii_case(word))
+    }
+
+    fn begins(&self, words: &[&str]) -> bool {
+        words.iter().enumerate().all(|(index, word)| self.is(index, word))
+    }
+
+    fn find(&self, words: &[&str]) -> Option<usize> {
+        (0..self.tokens.len()).find(|index| words.iter().any(|word| self.is(*index, word)))
+    }
+
+    fn creates(&self, kind: &str) -> bool {
+        let first = self.find(&["TRIGGER", "EVENT", "PROCEDURE", "FUNCTION", "PACKAGE", "VIEW"]);
+        self.begins(&["CREATE"]) && first.is_some_and(|index| self.is(index, kind))
+    }
+
+    /// The table that this statement alters, or creates a trigger on.
+    fn table(&self) -> Option<&str> {
+        let at = if self.begins(&["ALTER", "TABLE"]) {
+            2
+        } else {
+            self.find(&["ON"]).filter(|_| self.creates("TRIGGER"))? + 1
+        };
+        Some(&self.tokens.get(if self.is(at + 1, ".") { at + 2 } else { at })?.text)
+    }
+
+    /// The statement as it must be in the database that `scope` loads into.
+    fn moved(&self, scope: &Scope) -> Vec<u8> {
+        if !scope.is_renamed() {
+            return self.text.to_vec();
+        }
+        let is_name = |index: &usize| self.tokens[*index].text == scope.from;
+        // A table, alias or column of the same name makes `name.x` ambiguous.
+        let has_namesake = (0..self.tokens.len()).filter(is_name).any(|index| !self.is(index + 1, "."));
+        let is_database = |index: usize| match index {
+            2 if self.begins(&["ALTER", "DATABASE"]) => true,
+            _ if index == 0 || !self.is(index + 1, ".") || self.is(index - 1, ".") => false,
+            _ => !has_namesake || self.names_object(index),
+        };
+        let enabled =
+            self.find(&["ENABLE", "DO"]).filter(|at| self.is(*at, "ENABLE") && self.creates("EVENT"));
+        let (mut out, mut done) = (Vec::new(), 0);
+        for (index, token) in self.tokens.iter().enumerate() {
+            let new = match index {
+                _ if is_name(&index) && is_database(index) => quoted(&scope.to),
+                _ if enabled == Some(index) => "DISABLE".to_owned(),
+                _ => continue,
+            };
+            out.extend([&self.text[done..token.place.start], new.as_bytes()].concat());
+            done = token.place.end;
+        }
+        out.extend_from_slice(&self.text[done..]);
+        out
+    }
+
+    /// True if the qualified name at `index` can only begin with a database.
+    fn names_object(&self, index: usize) -> bool {
+        let before = (0..index).rfind(|at| !self.is(*at, "(")).unwrap_or_default();
+        self.is(index + 3, ".")
+            || self.is(index + 3, "(")
+            || BEFORE_OBJECTS.iter().any(|word| self.is(before, word))
+            || self.creates("TRIGGER") && self.find(&["ON"]) == Some(before)
+    }
+}
+
+/// The length of the space, string or comment at the start of `text`, if there is one.
+fn ignored(text: &[u8]) -> Option<usize> {
+    let through = |end: &[u8]| {
+        let found = text[1..].windows(end.len()).position(|window| window == end);
+        found.map_or(text.len(), |at| 1 + at + end.len())
+    };
+    match text {
+        [b'/', b'*', b'!', rest @ ..] | [b'/', b'*', b'M', b'!', rest @ ..] => {
+            Some(text.len() - rest.len() + rest.iter().take_while(|byte| byte.is_ascii_digit()).count())
+        }
+        [b'/', b'*', ..] => Some(through(b"*/")),
+        [b'*', b'/', ..] => Some(2),
+        [b'#', ..] | [b'-', b'-', b' ' | b'\t' | b'\r' | b'\n', ..] => Some(through(b"\n")),
+        [quote @ (b'\'' | b'"'), ..] => {
+            let mut at = 1;
+            while text.get(at).is_some_and(|byte| byte != quote) {
+                at += if text[at] == b'\\' { 2 } else { 1 };
+            }
+            // In the mode ANSI_QUOTES, double quotes enclose names.
+            (*quote == b'\'' || text.get(at + 1) != Some(&b'.')).then_some(text.len().min(at + 1))
+        }
+        [space, ..] if space.is_ascii_whitespace() => Some(1),
+        _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_copy_names_itself_and_not_the_original() {
+        let scope = Scope { from: "z".into(), to: "n".into(), tables: Vec::new() };
+        for (text, expected) in [
+            ("ALTER DATABASE `z` CHARACTER SET ascii ;", "ALTER DATABASE `n` CHARACTER SET ascii ;"),
+            ("CREATE PROCEDURE p() /* it's */ DELETE z.a FROM z.a, `z`.b WHERE 'z.a';", {
+                "CREATE PROCEDURE p() /* it's */ DELETE `n`.a FROM `n`.a, `n`.b WHERE 'z.a';"
+            }),
+            ("CREATE VIEW v AS select z.z.a, z.b, z.f() from (z.z join o.z);", {
+                "CREATE VIEW v AS select `n`.z.a, z.b, `n`.f() from (`n`.z join o.z);"
+            }),
+            ("/*!50106 CREATE*/ /*!50106 EVENT `e` ENABLE DO enable */;", {
+                "/*!50106 CREATE*/ /*!50106 EVENT `e` DISABLE DO enable */;"
+            }),
+        ] {
+            assert_eq!(String::from_utf8(prepared(text.as_bytes(), &scope)).unwrap(), expected);
+        }
+    }
+}

@@ -1,0 +1,164 @@
+//! Checks the privileges needed to see triggers and routines. Without those privileges, the dump program
+//! silently omits the objects and queries cannot find them either, so this module reads the grants.
+
+use std::collections::BTreeSet;
+
+use crate::database::client::Source;
+use crate::database::mysql::quoted;
+use crate::database::mysql::schema::Schema;
+use crate::repo::snapshot::attachment::{ContributeError, Sink};
+
+/// Without one of these global privileges, a user sees only the databases it has privileges on.
+const SEE_DATABASES: [&str; 10] = [
+    "SHOW DATABASES",
+    "SELECT",
+    "INSERT",
+    "UPDATE",
+    "DELETE",
+    "LOCK TABLES",
+    "SHOW VIEW",
+    "EVENT",
+    "TRIGGER",
+    "EXECUTE",
+];
+/// Any of these privileges makes a database's routines visible. If a routine's definition is unreadable, the
+/// dump program reports that itself.
+const SHOW_ROUTINES: [&str; 4] = ["EXECUTE", "CREATE ROUTINE", "ALTER ROUTINE", "SHOW CREATE ROUTINE"];
+/// Either of these global privileges lets a user read all routines.
+const READ_ROUTINES: [&str; 2] = ["SELECT", "SHOW_ROUTINE"];
+
+impl Source {
+    /// Fails if the server may hide triggers or routines from the user, and warns if it may hide databases.
+    pub(super) fn check_rights(
+        &self,
+        client: &str,
+        version: &str,
+        schemas: &[Schema],
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        // Without `FOR`, grants of active roles are shown too. `sql_mode` is reset as it affects quoting.
+        let query = "SET SESSION sql_mode = ''; SELECT CURRENT_USER(); SHOW GRANTS";
+        let rows = match self.rows(client, query) {
+            // A server that runs without grant tables hides nothing.
+            Err(error) if error.0.contains("--skip-grant-tables") => return Ok(()),
+            rows => rows?,
+        };
+        let mut lines = rows.into_iter().map(|row| row.join("\t"));
+        let user = lines.next().unwrap_or_default();
+        let grants: Vec<String> = lines.collect();
+        let missing: BTreeSet<String> =
+            schemas.iter().flat_map(|schema| missing(&grants, version, &schema.name)).collect();
+        let (name, host) = user.rsplit_once('@').unwrap_or((&user, "%"));
+        let user = format!("{}@{}", quoted(name), quoted(host));
+        if self.spec.databases.is_empty() && place_of(&grants, &SEE_DATABASES, "").is_none() {
+            sink.lack(&format!(
+                "the server shows this user only databases that it has rights to, so others may be \
+                 missing: list the ones you want in `databases`, or let the user see all: GRANT SHOW \
+                 DATABASES ON *.* TO {user};"
+            ));
+        }
+        if missing.is_empty() {
+            return Ok(());
+        }
+        let statements: Vec<String> =
+            missing.iter().map(|privilege| format!("GRANT {privilege} TO {user};")).collect();
+        Err(ContributeError(format!(
+            "the server hides triggers or routines from this user, so the dump would lack them (an \
+             administrator can grant what is missing: {})",
+            statements.join(" ")
+        )))
+    }
+}
+
+/// The privileges still needed to see everything in `database`, each with its scope.
+fn missing(grants: &[String], version: &str, database: &str) -> Vec<String> {
+    let has = |privileges: &[&str], database: &str| place_of(grants, privileges, database).is_some();
+    let mut missing = Vec::new();
+    if !has(&["TRIGGER"], database) {
+        // The server applies only one of the patterns that match a database, so reuse the existing pattern.
+        let place = place_of(grants, &["SELECT"], database).map(str::to_owned);
+        missing.push(format!("TRIGGER ON {}", place.unwrap_or_else(|| format!("{}.*", quoted(database)))));
+    }
+    // Older servers keep the routines of all databases in one table.
+    let has_table = version.contains("MariaDB") || version.starts_with("5.");
+    let reads_all = |grant: &String| match place_of(std::slice::from_ref(grant), &READ_ROUTINES, "mysql") {
+        Some(place) => has_table || place == "*.*",
+        None => has_table && grant.starts_with("GRANT SELECT") && grant.contains(" ON `mysql`.`proc` TO "),
+    };
+    if !has(&SHOW_ROUTINES, database) && !grants.iter().any(reads_all) {
+        missing.push(if has_table { "SELECT ON mysql.proc" } else { "SHOW_ROUTINE ON *.*" }.into());
+    }
+    missing
+}
+
+/// The scope, such as `*.*`, of a grant that gives any of `privileges` on the whole of `database`.
+fn place_of<'g>(grants: &'g [String], privileges: &[&str], database: &str) -> Option<&'g str> {
+    grants.iter().find_map(|grant| {
+        let (granted, rest) = grant.strip_prefix("GRANT ")?.split_once(" ON ")?;
+        let (pattern, _) = rest.split_once(".* TO ")?;
+        let is_granted = |privilege: &str| privilege == "ALL PRIVILEGES" || privileges.contains(&privilege);
+        let is_there = || match pattern.strip_prefix('`').and_then(|rest| rest.strip_suffix('`')) {
+            Some(pattern) => is_like(database, &pattern.replace("``", "`")),
+            None => pattern == "*",
+        };
+        (granted.split(',').any(|privilege| is_granted(privilege.trim())) && is_there())
+            .then(|| &rest[..pattern.len() + 2])
+    })
+}
+
+/// True if `name` matches the SQL `LIKE` pattern `pattern`.
+fn is_like(name: &str, pattern: &str) -> bool {
+    let (mut name_rest, mut rest) = (name.chars(), pattern.chars());
+    match rest.next() {
+        None => name.is_empty(),
+        Some('%') => {
+            is_like(name, rest.as_str()) || name_rest.next().is_some() && is_like(name_rest.as_str(), pattern)
+        }
+        Some('_') => name_rest.next().is_some() && is_like(name_rest.as_str(), rest.as_str()),
+        Some(c) => {
+            let c = if c == '\\' { rest.next().unwrap_or(c) } else { c };
+            name_rest.next() == Some(c) && is_like(name_rest.as_str(), rest.as_str())
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const MARIADB: &str = "10.11.19-MariaDB";
+    const MYSQL: &str = "8.4.2";
+
+    fn missing_of(version: &str, grants: &[&str]) -> Vec<String> {
+        let grants: Vec<String> = grants.iter().map(|grant| format!("GRANT {grant} TO `a`@`%`")).collect();
+        missing(&grants, version, "my_db")
+    }
+
+    #[test]
+    fn what_a_server_hides_is_named_with_the_place_that_was_granted() {
+        let (trigger, proc) = ("TRIGGER ON *.*", "SELECT ON mysql.proc");
+        assert_eq!(missing_of(MARIADB, &["SELECT, EVENT ON *.*"]), [trigger]);
+        assert_eq!(missing_of(MYSQL, &["SELECT, EVENT ON *.*"]), [trigger]);
+        assert_eq!(missing_of(MARIADB, &["SELECT ON `my\\_db`.*"]), ["TRIGGER ON `my\\_db`.*", proc]);
+        assert_eq!(missing_of(MARIADB, &["SELECT, TRIGGER ON `my_d%`.*"]), [proc]);
+        let table = ["SELECT, TRIGGER ON `my_db`.*", "SELECT ON `mysql`.*"];
+        assert_eq!(missing_of(MYSQL, &table), ["SHOW_ROUTINE ON *.*"]);
+        let elsewhere = ["USAGE ON *.*", "ALL PRIVILEGES ON `my`.*", "TRIGGER ON `my_db`.`t`"];
+        assert_eq!(missing_of(MARIADB, &elsewhere), ["TRIGGER ON `my_db`.*", proc]);
+    }
+
+    #[test]
+    fn users_that_see_everything_lack_nothing() {
+        for (version, grants) in [
+            (MARIADB, &["ALL PRIVILEGES ON *.*"][..]),
+            (MARIADB, &["ALL PRIVILEGES ON `my_db`.*"]),
+            (MARIADB, &["`role`", "SELECT, TRIGGER ON *.*"]),
+            (MARIADB, &["SELECT, TRIGGER ON `my\\_db`.*", "SELECT ON `mysql`.`proc`"]),
+            (MARIADB, &["SELECT, TRIGGER ON `%`.*", "SELECT ON `mysql`.*"]),
+            (MYSQL, &["SELECT, INSERT, EXECUTE, TRIGGER, CREATE ROLE ON *.*"]),
+            (MYSQL, &["SELECT, TRIGGER ON `my_db`.*", "BACKUP_ADMIN,SHOW_ROUTINE,XA_RECOVER_ADMIN ON *.*"]),
+        ] {
+            assert_eq!(missing_of(version, grants), [""; 0], "{grants:?}");
+        }
+    }
+}

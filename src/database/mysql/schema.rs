@@ -1,0 +1,156 @@
+//! Lists the databases of a MySQL or MariaDB server, and finds objects that cannot be dumped.
+
+use crate::database::client::Source;
+use crate::database::mysql::{literal, quoted};
+use crate::repo::snapshot::attachment::{ContributeError, Sink};
+
+/// The server's own databases, which are never dumped.
+const OWN: [&str; 4] = ["information_schema", "mysql", "performance_schema", "sys"];
+const NAMED_MAX: usize = 10;
+
+#[derive(Default)]
+pub struct Schema {
+    pub name: String,
+    /// A statement that sets the character set of the current database.
+    pub character_set: String,
+    /// Statements that set its other properties, once it has its final name.
+    pub properties: String,
+    pub views: Vec<String>,
+    pub broken_views: Vec<String>,
+    /// Tables that the server cannot read.
+    pub unreadable: Vec<String>,
+}
+
+impl Schema {
+    /// What would make the dump program fail.
+    pub fn broken(&self) -> impl Iterator<Item = &String> {
+        self.broken_views.iter().chain(&self.unreadable)
+    }
+
+    /// What is not part of the dump of the tables.
+    pub fn left_out(&self) -> impl Iterator<Item = &String> {
+        self.views.iter().chain(self.broken())
+    }
+}
+
+impl Source {
+    /// The databases to dump. Views that are broken are left out, and a warning names them.
+    pub(super) fn schemas(&self, client: &str, sink: &mut dyn Sink) -> Result<Vec<Schema>, ContributeError> {
+        let rows = self.rows(
+            client,
+            "SELECT schema_name, default_character_set_name, default_collation_name \
+             /*M!100500 , schema_comment, 'NO' */ /*!80016 , '', default_encryption */ \
+             FROM information_schema.schemata ORDER BY 1",
+        )?;
+        let mut there = Vec::new();
+        for row in rows {
+            let [name, set, collation, more @ ..] = &row[..] else {
+                return Err(ContributeError(format!("unexpected answer from {client}: {row:?}")));
+            };
+            if !OWN.contains(&name.as_str()) {
+                let alter = format!("ALTER DATABASE CHARACTER SET = {set} COLLATE = {collation}");
+                let properties = match more {
+                    [comment, _] if !comment.is_empty() => {
+                        format!("{alter} COMMENT = {};\n", literal(comment).replace('\n', "\\n"))
+                    }
+                    [_, encryption] if encryption == "YES" => format!("{alter} ENCRYPTION = 'Y';\n"),
+                    _ => String::new(),
+                };
+                let character_set = format!("{alter};\n");
+                there.push(Schema { name: name.clone(), character_set, properties, ..Schema::default() });
+            }
+        }
+        if let Some(missing) =
+            self.spec.databases.iter().find(|name| there.iter().all(|it| it.name != **name))
+        {
+            let there = there.iter().map(|it| it.name.as_str()).collect::<Vec<_>>().join(", ");
+            return Err(ContributeError(format!("there is no database {missing:?}; there are {there}")));
+        }
+        there.retain(|schema| self.spec.is_selected(&schema.name));
+        let views = self.rows(
+            client,
+            "SELECT table_schema, table_name FROM information_schema.tables WHERE table_type = 'VIEW' \
+             ORDER BY 1, 2",
+        )?;
+        for view in views.into_iter().filter(|row| row.len() == 2) {
+            if let Some(schema) = there.iter_mut().find(|schema| schema.name == view[0]) {
+                schema.views.push(view[1].clone());
+            }
+        }
+        for schema in there.iter_mut().filter(|schema| !schema.views.is_empty()) {
+            self.part_views(client, schema, sink)?;
+        }
+        Ok(there)
+    }
+
+    /// Sets broken views aside, because they would make the dump program fail.
+    fn part_views(
+        &self,
+        client: &str,
+        schema: &mut Schema,
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        let names: Vec<String> =
+            schema.views.iter().map(|view| format!("{}.{}", quoted(&schema.name), quoted(view))).collect();
+        let found = self.rows(client, &format!("CHECK TABLE {}", names.join(", ")))?;
+        let (broken, whole) = std::mem::take(&mut schema.views).into_iter().partition(|view| {
+            let name = format!("{}.{view}", schema.name);
+            let its = || found.iter().filter(|row| row[0] == name);
+            let says = |words: &str| its().flatten().any(|text| text.contains(words));
+            let has_failed = its().any(|row| row.get(2).is_some_and(|it| it.eq_ignore_ascii_case("error")));
+            // A view whose definer is gone cannot be used, but it can be dumped.
+            says("references invalid") || has_failed && !says("specified as a definer")
+        });
+        (schema.broken_views, schema.views) = (broken, whole);
+        // A view whose definer only lacks a privilege can be repaired, so omitting it is a real loss.
+        let denied = |view: &String| {
+            let name = format!("{}.{view}", schema.name);
+            let mut its = found.iter().filter(|row| row[0] == name).flatten();
+            its.find(|text| text.contains(" denied to user ")).map(|why| format!("{name} ({why})"))
+        };
+        let lacking: Vec<String> = schema.broken_views.iter().filter_map(denied).collect();
+        if !lacking.is_empty() {
+            sink.lack(&format!(
+                "these views are not dumped, because their definer lacks a right (grant it, or drop the \
+                 view): {}",
+                lacking.join(", ")
+            ));
+        }
+        let worthless: Vec<&str> =
+            schema.broken_views.iter().filter(|view| denied(view).is_none()).map(String::as_str).collect();
+        if !worthless.is_empty() {
+            sink.warn(&format!(
+                "database {}: broken views in {} are not dumped, because they refer to something that does \
+                not exist: {}",
+                self.spec.name,
+                schema.name,
+                worthless.join(", ")
+            ));
+        }
+        Ok(())
+    }
+
+    /// Warns of tables that have no snapshots.
+    pub(super) fn warn_of_tables(
+        &self,
+        client: &str,
+        schemas: &[Schema],
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        let without_transactions = "SELECT table_schema, table_name, engine FROM information_schema.tables \
+             WHERE table_type = 'BASE TABLE' AND engine NOT IN ('InnoDB', 'ROCKSDB', 'TokuDB') ORDER BY 1, 2";
+        let rows = self.rows(client, without_transactions)?;
+        let tables: Vec<String> = rows
+            .iter()
+            .filter(|row| row.len() == 3 && schemas.iter().any(|schema| schema.name == row[0]))
+            .map(|row| format!("{}.{} ({})", row[0], row[1], row[2]))
+            .collect();
+        let (first, rest) = tables.split_at(tables.len().min(NAMED_MAX));
+        if !first.is_empty() {
+            let what = "these tables are not transactional, so their dump may be inconsistent";
+            let more = if rest.is_empty() { String::new() } else { format!(" and {} more", rest.len()) };
+            sink.warn(&format!("database {}: {what}: {}{more}", self.spec.name, first.join(", ")));
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,111 @@
+//! One connection to a server through its client, for reading rows exactly.
+//!
+//! The client stops at the first error, which then is the error of the next read. The end of an answer is
+//! marked by a further query, so an answer that was cut short never looks complete.
+
+use std::borrow::Cow;
+use std::io::{self, BufRead as _, BufReader};
+
+use crate::database::mysql::script::unescaped;
+use crate::database::mysql::table::{Column, Kind, quoted};
+use crate::sys::dialogue::Dialogue;
+
+/// The options that a client needs for a session, after those for printing plain rows.
+pub const OPTIONS: [&str; 6] =
+    ["--quick", "--unbuffered", "--skip-raw", "--skip-force", "--skip-reconnect", "--max-allowed-packet=1G"];
+/// Overrides the server's settings that would change or limit what is read.
+const SETTINGS: &str = "SET SESSION sql_mode = '', sql_select_limit = 18446744073709551615, \
+    sql_big_selects = 1, net_write_timeout = 86400, wait_timeout = 86400 \
+    /*M!100102 , max_statement_time = 0 */ /*!50708 , max_execution_time = 0 */";
+const END: &str = "--lifeboat-end--";
+
+/// The values of a row; `None` for NULL.
+pub type Row<'a> = Vec<Option<Cow<'a, [u8]>>>;
+
+/// The request for `columns` of the table `from`. Values are as they are stored if `is_exact`, and otherwise
+/// as the dump program gets them.
+pub fn selection(columns: &[Column], from: &str, is_exact: bool) -> String {
+    let expression = |column: &Column| match (column.kind, quoted(&column.name)) {
+        (Kind::Float, name) if is_exact => format!(", {name} * 1e0"),
+        (Kind::Choice, name) if is_exact && !column.is_utf8() => format!(", CAST({name} AS UNSIGNED)"),
+        (_, name) => format!(", {name}"),
+    };
+    // The client prints NULL and 'NULL' alike, so a first field says which values are NULL.
+    let nulls: String = columns.iter().map(|it| format!(", ISNULL({})", quoted(&it.name))).collect();
+    let values: String = columns.iter().map(expression).collect();
+    let results = if is_exact { "binary" } else { "utf8mb4" };
+    format!("SET character_set_results = {results}; SELECT CONCAT('r'{nulls}){values} FROM {from}")
+}
+
+pub struct Session {
+    client: BufReader<Dialogue>,
+    line: Vec<u8>,
+}
+
+impl Session {
+    pub fn open(client: Dialogue) -> io::Result<Self> {
+        let mut session = Self::of(client);
+        session.ask(SETTINGS)?;
+        Ok(session)
+    }
+
+    /// Gives the client all its input at once; the answers to `requests` are then read one after the other.
+    /// All but the last request must fit into a pipe together.
+    pub fn batch<'r>(client: Dialogue, requests: impl IntoIterator<Item = &'r str>) -> io::Result<Self> {
+        let mut session = Self::of(client);
+        session.send(SETTINGS)?;
+        requests.into_iter().try_for_each(|request| session.send(request))?;
+        session.client.get_mut().hang_up();
+        session.answer()?;
+        Ok(session)
+    }
+
+    fn of(client: Dialogue) -> Self {
+        Self { client: BufReader::with_capacity(64 << 10, client), line: Vec::new() }
+    }
+
+    /// Runs `statements`, and returns the rows that they print.
+    pub fn ask(&mut self, statements: &str) -> io::Result<Vec<Vec<String>>> {
+        self.send(statements)?;
+        self.answer()
+    }
+
+    /// The rows of the next answer.
+    pub fn answer(&mut self) -> io::Result<Vec<Vec<String>>> {
+        let mut rows = Vec::new();
+        while self.next_line()? {
+            let text = |field: &[u8]| String::from_utf8_lossy(&unescaped(field)).into_owned();
+            rows.push(self.line.split(|byte| *byte == b'\t').map(text).collect());
+        }
+        Ok(rows)
+    }
+
+    /// The next row of the answer to a [`selection`] of `width` columns; `None` after the last.
+    pub fn next_row(&mut self, width: usize) -> io::Result<Option<Row<'_>>> {
+        if !self.next_line()? {
+            return Ok(None);
+        }
+        let mut fields = self.line.split(|byte| *byte == b'\t');
+        let nulls = fields.next().and_then(|first| first.strip_prefix(b"r")).unwrap_or(b"?");
+        let row: Row<'_> =
+            fields.zip(nulls).map(|(field, is_null)| (*is_null == b'0').then(|| unescaped(field))).collect();
+        if nulls.len() != width || row.len() != width || nulls == b"?" {
+            return Err(io::Error::other("the client does not print plain rows: check its option files"));
+        }
+        Ok(Some(row))
+    }
+
+    pub fn send(&mut self, statements: &str) -> io::Result<()> {
+        self.client.get_mut().say(&format!("{statements}; SELECT '{END}';\n"))
+    }
+
+    /// Reads a line of the answer, without its line feed. Returns false at the end of the answer.
+    fn next_line(&mut self) -> io::Result<bool> {
+        self.line.clear();
+        self.client.read_until(b'\n', &mut self.line)?;
+        if self.line.pop() != Some(b'\n') {
+            return Err(io::Error::other("the client ended too early"));
+        }
+        Ok(self.line != END.as_bytes())
+    }
+}

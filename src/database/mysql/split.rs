@@ -1,0 +1,282 @@
+//! Splits a multi-database dump into one SQL script per database, and counts the rows.
+//!
+//! Only a single run of the dump program sees all databases at the same moment, and it writes them to one
+//! stream. After splitting, each script can be loaded on its own and under another name, because it never
+//! names its database. Row counts come from the dump itself, because a separate query would see a later
+//! state.
+//!
+//! Rows may contain anything, but the program writes line feeds in them as `\n`, so a line that begins with
+//! `USE` is always a statement.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::io::{self, BufRead as _, BufReader, Read};
+
+use crate::database::mysql::script::{HISTORY, corrected, definition};
+use crate::database::mysql::table::{Table, identifier, quoted};
+
+/// Maximum bytes of a line held in memory. A single row can be a gigabyte long.
+const PIECE_MAX_BYTES: u64 = 1 << 20;
+/// Maximum size of the text before the first database: settings, and perhaps the log position.
+const PREAMBLE_MAX_BYTES: usize = 1 << 20;
+/// Bytes kept from the end of the dump, where MariaDB writes its log position.
+const TAIL_BYTES: usize = 64 << 10;
+
+/// Metadata about one database, gathered from the dump.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Contents {
+    /// The number of rows of each table.
+    pub rows: BTreeMap<String, u64>,
+    /// System-versioned tables, whose counts include historical rows.
+    pub with_history: BTreeSet<String>,
+    /// Those of them whose history is not in the dump after all.
+    pub lacks_history: BTreeSet<String>,
+    /// Tables whose rows are stored elsewhere.
+    pub indirect: BTreeSet<String>,
+    /// Statements that set sequence-based column defaults. Such a default names its database, so it is only
+    /// set once the table has been moved into place.
+    pub defaults: String,
+}
+
+/// A dump, read database by database.
+pub struct Split<R: Read> {
+    input: BufReader<R>,
+    /// The settings at the start of the dump, which every database's script needs.
+    pub preamble: Vec<u8>,
+    pub tail: Vec<u8>,
+    pub contents: Contents,
+    next: Option<String>,
+    seen: Vec<String>,
+    piece: Vec<u8>,
+    at: usize,
+    is_line_start: bool,
+    /// The table that is being created or filled.
+    table: String,
+    insert: Option<Insert>,
+}
+
+/// The state within an INSERT statement.
+#[derive(Default)]
+struct Insert {
+    quote: Option<u8>,
+    is_escaped: bool,
+    /// True until the end of the list of columns, if there is one.
+    in_columns: bool,
+    rows: u64,
+}
+
+impl Insert {
+    /// Counts the rows that begin in `piece`. Returns the total once the statement ends.
+    fn read(&mut self, piece: &[u8]) -> Option<u64> {
+        for &byte in piece {
+            match (self.quote, byte) {
+                _ if self.is_escaped => self.is_escaped = false,
+                (Some(b'\''), b'\\') => self.is_escaped = true,
+                (Some(quote), _) if quote == byte => self.quote = None,
+                (Some(_), _) => {}
+                (None, b'\'' | b'`') => self.quote = Some(byte),
+                (None, b'(') if self.in_columns => {}
+                (None, b'(') => self.rows += 1,
+                (None, b')') => self.in_columns = false,
+                (None, b';') => return Some(self.rows),
+                _ => {}
+            }
+        }
+        None
+    }
+}
+
+impl<R: Read> Split<R> {
+    pub fn new(input: R) -> io::Result<Self> {
+        let mut split = Self {
+            input: BufReader::with_capacity(256 << 10, input),
+            preamble: Vec::new(),
+            tail: Vec::new(),
+            contents: Contents::default(),
+            next: None,
+            seen: Vec::new(),
+            piece: Vec::new(),
+            at: 0,
+            is_line_start: true,
+            table: String::new(),
+            insert: None,
+        };
+        while split.next.is_none() && split.advance()? {
+            split.preamble.append(&mut split.piece);
+            if split.preamble.len() > PREAMBLE_MAX_BYTES {
+                return Err(io::Error::other("the dump does not begin with a database"));
+            }
+        }
+        Ok(split)
+    }
+
+    /// Advances to the next database and returns its name; `None` at the end of a complete dump.
+    pub fn next_database(&mut self) -> io::Result<Option<String>> {
+        self.contents = Contents::default();
+        let Some(name) = self.next.take() else { return self.expect_end() };
+        // Drop the `USE` line, which would redirect the load to the original database.
+        self.piece.clear();
+        self.at = 0;
+        if !self.seen.contains(&name) {
+            self.seen.push(name.clone());
+            return Ok(Some(name));
+        }
+        // A repeated name starts the views section. Known views were excluded, so any view here is new.
+        while self.advance()? || self.next.take().is_some() {
+            if self.piece.starts_with(b"/*!50001 CREATE") || self.piece.starts_with(b"CREATE") {
+                return Err(io::Error::other(
+                    "a view was created during the dump, which does not contain it",
+                ));
+            }
+        }
+        self.expect_end()
+    }
+
+    fn expect_end(&self) -> io::Result<Option<String>> {
+        if String::from_utf8_lossy(&self.tail).contains("-- Dump completed") {
+            return Ok(None);
+        }
+        Err(io::Error::other("the dump has no end mark, so it is incomplete"))
+    }
+
+    /// Reads the next piece of text. Returns false when the next database begins or the input ends.
+    fn advance(&mut self) -> io::Result<bool> {
+        self.piece.clear();
+        self.at = 0;
+        let len = self.input.by_ref().take(PIECE_MAX_BYTES).read_until(b'\n', &mut self.piece)?;
+        self.tail.extend_from_slice(&self.piece);
+        if self.tail.len() > 2 * TAIL_BYTES {
+            self.tail.drain(..self.tail.len() - TAIL_BYTES);
+        }
+        let is_line_start = std::mem::replace(&mut self.is_line_start, self.piece.ends_with(b"\n"));
+        if self.insert.is_some() {
+            let piece = std::mem::take(&mut self.piece);
+            self.count(&piece);
+            self.piece = piece;
+        } else if is_line_start {
+            self.statement()?;
+        }
+        Ok(len > 0 && self.next.is_none())
+    }
+
+    /// Examines a line that begins a statement.
+    fn statement(&mut self) -> io::Result<()> {
+        let mut piece = std::mem::take(&mut self.piece);
+        let first_name = |text: &[u8]| {
+            let at = text.iter().position(|byte| *byte == b'`')?;
+            identifier(&text[at..]).map(|(name, len)| (name, at + len))
+        };
+        if let Some(table) = definition(&mut self.input, &mut piece)? {
+            self.define(table, &mut piece);
+        } else if piece.starts_with(b"USE `") {
+            self.next = first_name(&piece).map(|(name, _)| name);
+        } else if piece.starts_with(b"-- Current Database:") {
+            piece = b"--\n".to_vec();
+        } else if let Some((table, end)) = piece.starts_with(b"INSERT").then(|| first_name(&piece)).flatten()
+        {
+            self.table = table;
+            self.insert = Some(Insert { in_columns: piece[end..].starts_with(b" ("), ..Insert::default() });
+            self.count(&piece);
+        } else if piece.starts_with(HISTORY.as_bytes()) {
+            self.contents.lacks_history.remove(&self.table);
+        }
+        self.piece = corrected(&piece).unwrap_or(piece);
+        Ok(())
+    }
+
+    /// Notes `table`, and takes the defaults that use sequences out of `text`, its definition.
+    fn define(&mut self, table: Table, text: &mut Vec<u8>) {
+        let contents = &mut self.contents;
+        contents.rows.entry(table.name.clone()).or_default();
+        contents.indirect.extend(table.is_indirect().then(|| table.name.clone()));
+        if table.is_versioned {
+            contents.with_history.insert(table.name.clone());
+            contents.lacks_history.insert(table.name.clone());
+        }
+        for column in table.columns.iter().rev() {
+            let Some(place) = column.sequence_default.clone() else { continue };
+            let default: Vec<u8> = text.drain(place).collect();
+            let (name, column) = (quoted(&table.name), quoted(&column.name));
+            let default = String::from_utf8_lossy(&default);
+            contents.defaults += &format!("ALTER TABLE {name} ALTER {column} SET{default};\n");
+        }
+        self.table = table.name;
+    }
+
+    /// Counts the rows in the next piece of the current INSERT statement.
+    fn count(&mut self, piece: &[u8]) {
+        if let Some(rows) = self.insert.as_mut().and_then(|insert| insert.read(piece)) {
+            *self.contents.rows.entry(self.table.clone()).or_default() += rows;
+            self.insert = None;
+        }
+    }
+}
+
+impl<R: Read> Read for Split<R> {
+    /// Reads the SQL of the current database.
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        while self.at == self.piece.len() {
+            if self.next.is_some() || !self.advance()? {
+                self.piece.clear();
+                self.at = 0;
+                return Ok(0);
+            }
+        }
+        let len = into.len().min(self.piece.len() - self.at);
+        into[..len].copy_from_slice(&self.piece[self.at..self.at + len]);
+        self.at += len;
+        Ok(len)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const DUMP: &str = "-- MariaDB dump\nSET NAMES utf8mb4;\n\n--\n-- Current Database: `shop`\n--\n\n\
+        USE `shop`;\nCREATE TABLE `odd``one` (\n  `a` int(11) DEFAULT nextval(`shop`.`s`),\n  `b` text\n);\n\
+        INSERT INTO `odd``one` VALUES\n(1,'it\\'s (1)'),\n(2,'a;\\nUSE `b`;\\\\'),\n(3,'x''(y');\n\
+        INSERT INTO `odd``one` (`a`, `b`) VALUES (4,''),(5,NULL);\n\
+        CREATE TABLE `none` (\n) ENGINE=InnoDB WITH SYSTEM VERSIONING;\n\
+        --\n-- Current Database: `blog`\n--\n\nUSE `blog`;\nINSERT INTO `post` VALUES (0x28,1);\n\
+        USE `shop`;\n\nUSE `blog`;\n-- Dump completed\n";
+
+    fn texts(dump: &str) -> io::Result<Vec<(String, String, Contents)>> {
+        let mut split = Split::new(dump.as_bytes())?;
+        let mut all = Vec::new();
+        while let Some(name) = split.next_database()? {
+            let mut text = String::new();
+            split.read_to_string(&mut text)?;
+            all.push((name, text, std::mem::take(&mut split.contents)));
+        }
+        Ok(all)
+    }
+
+    #[test]
+    fn each_database_has_a_text_without_its_name_and_the_number_of_its_rows() {
+        let all = texts(DUMP).unwrap();
+        let names: Vec<&str> = all.iter().map(|(name, ..)| name.as_str()).collect();
+        assert_eq!(names, ["shop", "blog"]);
+        let (_, text, contents) = &all[0];
+        assert!(!text.contains("`shop`") && text.contains("  `a` int(11),\n"), "{text}");
+        assert_eq!(contents.rows, BTreeMap::from([("odd`one".into(), 5), ("none".into(), 0)]));
+        assert_eq!(contents.with_history, BTreeSet::from(["none".into()]));
+        let default = "ALTER TABLE `odd``one` ALTER `a` SET DEFAULT nextval(`shop`.`s`);\n";
+        assert_eq!(contents.defaults, default);
+        assert_eq!(all[1].2.rows, BTreeMap::from([("post".into(), 1)]));
+        assert!(all[1].1.starts_with("INSERT"), "{}", all[1].1);
+    }
+
+    #[test]
+    fn half_a_dump_is_an_error() {
+        for end in [DUMP.len() - 3, DUMP.len() - 30, DUMP.find("USE `blog`").unwrap()] {
+            let error = texts(&DUMP[..end]).unwrap_err().to_string();
+            assert!(error.contains("so it is incomplete"), "{error}");
+        }
+    }
+
+    #[test]
+    fn a_view_that_appears_during_the_dump_is_not_lost_in_silence() {
+        let dump = DUMP.replace("USE `shop`;\n\nUSE", "USE `shop`;\n/*!50001 CREATE VIEW v */;\nUSE");
+        assert!(texts(&dump).unwrap_err().to_string().contains("a view was created"));
+    }
+}

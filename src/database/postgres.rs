@@ -1,0 +1,394 @@
+//! PostgreSQL with `pg_dump`: one custom-format dump per database, and the cluster's roles and tablespaces.
+//!
+//! First a transaction is opened in every database, all within milliseconds, and its snapshot is exported.
+//! The dumps are then taken from these snapshots, one after another. So each dump is consistent, the
+//! position in the log and the checksums belong to the same snapshot, and databases that are used together
+//! differ only by the milliseconds between the first and the last snapshot, which the record shows as two
+//! positions. (PostgreSQL has no snapshot across databases: an exported one can only be imported in its own
+//! database.) The price is that each transaction stays open until its database has been dumped, which delays
+//! vacuum a little.
+//!
+//! Compression is off, because compressed data does not deduplicate.
+//!
+//! Templates are dumped last, one at a time, because a template cannot be copied while it is in use. Unless
+//! explicitly named, `template0` is skipped, and so is an unmodified `template1`.
+//!
+//! Nothing is converted to another encoding, because not every byte survives the way there and back.
+
+pub mod records;
+pub mod roles;
+
+use std::io::Read as _;
+
+use serde::Deserialize;
+
+use crate::database::client::{Source, fault, file};
+use crate::database::manifest::{Database, Manifest};
+use crate::database::postgres::records::Caveats;
+use crate::database::postgres::roles::Globals;
+use crate::database::spec::{Server, file_name};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use crate::sys::command::Invocation;
+use crate::sys::dialogue::Dialogue;
+
+/// Maximum number of databases with a snapshot open at once; each needs a connection.
+const DATABASES_MAX: usize = 64;
+/// The client encoding that takes bytes as the server has them.
+const RAW: &str = "SQL_ASCII";
+/// A transaction sits idle while other databases are dumped. Not every version knows each of these limits.
+const NO_LIMITS: &str = "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('statement_timeout', \
+    'lock_timeout', 'transaction_timeout', 'idle_session_timeout', 'idle_in_transaction_session_timeout')";
+const MARK: &str = "--lifeboat-end-of-answer--";
+
+#[derive(Debug, Deserialize)]
+struct Cluster {
+    version: String,
+    system: String,
+    /// That of the database that was asked.
+    encoding: String,
+    /// The data directory; `None` if the user may not read that setting.
+    directory: Option<String>,
+    databases: Vec<Found>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Found {
+    name: String,
+    is_template: bool,
+    is_open: bool,
+}
+
+struct Moment {
+    database: String,
+    session: Session,
+    encoding: String,
+    snapshot: String,
+    position: String,
+}
+
+impl Source {
+    fn session(&self, database: &str) -> Result<Session, ContributeError> {
+        let dialogue = self.start(psql(&self.spec.server, database).variable("PGCLIENTENCODING", RAW))?;
+        Ok(Session { dialogue, database: database.to_owned() })
+    }
+
+    fn cluster(&self) -> Result<Cluster, ContributeError> {
+        let first = self.spec.databases.first().map_or("postgres", String::as_str);
+        let mut session = self.session(first)?;
+        let asked = session.ask(
+            "SELECT json_build_object('version', current_setting('server_version'), \
+             'system', (SELECT system_identifier::text FROM pg_control_system()), \
+             'encoding', getdatabaseencoding(), 'directory', \
+             (SELECT setting FROM pg_settings WHERE name = 'data_directory'), \
+             'databases', (SELECT json_agg(json_build_object('name', datname, 'is_template', datistemplate, \
+             'is_open', datallowconn AND datconnlimit <> -2) ORDER BY datname) FROM pg_database))::text",
+        );
+        let answer = asked.map_err(|error| self.with_hint(error))?;
+        session.close()?;
+        let cluster: Cluster = serde_json::from_str(&answer)
+            .map_err(|error| ContributeError(format!("unexpected answer from psql: {error}")))?;
+        let there: Vec<&str> = cluster.databases.iter().map(|one| one.name.as_str()).collect();
+        match self.spec.databases.iter().find(|name| !there.contains(&name.as_str())) {
+            Some(name) => {
+                Err(ContributeError(format!("there is no database {name:?}; there are {}", there.join(", "))))
+            }
+            None => Ok(cluster),
+        }
+    }
+
+    /// The databases to dump, in groups that are snapshotted together. Reports any that refuse connections.
+    fn groups(&self, all: Vec<Found>, sink: &mut dyn Sink) -> Result<Vec<Vec<String>>, ContributeError> {
+        let is_named = |name: &str| self.spec.databases.iter().any(|one| one == name);
+        let meant = all.into_iter().filter(|one| self.spec.is_selected(&one.name));
+        let meant = meant.filter(|one| one.name != "template0" || is_named(&one.name));
+        let (garbled, meant): (Vec<Found>, Vec<Found>) =
+            meant.partition(|one| one.name.contains(char::REPLACEMENT_CHARACTER));
+        for Found { name, .. } in garbled {
+            sink.lack(&format!(
+                "not dumped, because its name is not UTF-8: {name} (ALTER DATABASE … RENAME)"
+            ));
+        }
+        let (open, closed): (Vec<Found>, Vec<Found>) = meant.into_iter().partition(|one| one.is_open);
+        if !closed.is_empty() {
+            let names: Vec<&str> = closed.iter().map(|one| one.name.as_str()).collect();
+            sink.lack(&format!(
+                "not dumped, because the server allows no connections to them: {} (ALTER DATABASE … \
+                 ALLOW_CONNECTIONS true, or name them in `exclude`)",
+                names.join(", ")
+            ));
+        }
+        let (templates, others): (Vec<Found>, Vec<Found>) = open.into_iter().partition(|one| one.is_template);
+        if others.len() > DATABASES_MAX {
+            sink.warn(&format!(
+                "database {}: {} databases are dumped from snapshots of several moments, {DATABASES_MAX} \
+                 at a time",
+                self.spec.name,
+                others.len()
+            ));
+        }
+        let others: Vec<String> = others.into_iter().map(|one| one.name).collect();
+        let mut groups: Vec<Vec<String>> = others.chunks(DATABASES_MAX).map(<[String]>::to_vec).collect();
+        for Found { name, .. } in templates {
+            if name != "template1" || is_named(&name) || self.has_contents(&name)? {
+                groups.push(vec![name]);
+            }
+        }
+        Ok(groups)
+    }
+
+    /// True if a dump of `database` would create anything.
+    fn has_contents(&self, database: &str) -> Result<bool, ContributeError> {
+        let mut arguments: Vec<String> = ["--schema-only", "--no-password"].map(String::from).into();
+        arguments.extend(connection(&self.spec.server));
+        arguments.push(format!("--dbname={}", conninfo(database)));
+        Ok(self.ask(self.invocation("pg_dump", arguments), "")?.contains("\n-- Name: "))
+    }
+
+    /// Adds a `run_as` hint to `error` if the server has rejected the current system account.
+    fn with_hint(&self, error: ContributeError) -> ContributeError {
+        let is_stranger = ["Peer authentication failed", "role \""].iter().any(|mark| error.0.contains(mark));
+        if is_stranger && self.spec.server.run_as.is_none() {
+            ContributeError(format!("{error} (`run_as = \"postgres\"` runs the programs as that account)"))
+        } else {
+            error
+        }
+    }
+
+    /// Opens a transaction in `database`, and exports its snapshot.
+    fn moment(&self, database: &str) -> Result<Moment, ContributeError> {
+        let mut session = self.session(database)?;
+        session.ask(NO_LIMITS)?;
+        let encoding = session.ask("SHOW server_encoding")?;
+        session.ask("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")?;
+        let snapshot = session.ask("SELECT pg_export_snapshot()")?;
+        let position = session.ask(
+            "SELECT CASE WHEN pg_is_in_recovery() THEN pg_last_wal_replay_lsn() \
+             ELSE pg_current_wal_lsn() END::text",
+        )?;
+        Ok(Moment { database: database.to_owned(), session, encoding, snapshot, position })
+    }
+
+    fn dump_database(&self, moment: &mut Moment, sink: &mut dyn Sink) -> Result<Database, ContributeError> {
+        let name = &moment.database;
+        let mut database = Database { name: name.clone(), ..Database::default() };
+        database.file = format!("{}.dump", file_name(name));
+        let mut arguments: Vec<String> =
+            ["--format=custom", "--compress=0", "--no-password"].map(String::from).into();
+        arguments.push(format!("--snapshot={}", moment.snapshot));
+        arguments.push(format!("--encoding={}", moment.encoding));
+        arguments.extend(connection(&self.spec.server));
+        arguments.extend(self.spec.server.options.iter().cloned());
+        arguments.push(format!("--dbname={}", conninfo(name)));
+        let invocation = self.invocation("pg_dump", arguments);
+        let stored = file(&database.file, "dump", name);
+        let dump = || self.stream(invocation, stored, sink).map(drop);
+        if self.spec.verify && records::is_whole(&self.spec.server.options) {
+            records::beside(&mut moment.session, &mut database, dump)?;
+        } else {
+            dump()?;
+        }
+        Ok(database)
+    }
+
+    fn bytes_of(&self, invocation: Invocation) -> Result<Vec<u8>, ContributeError> {
+        let mut bytes = Vec::new();
+        self.listen(invocation)?
+            .read_to_end(&mut bytes)
+            .map_err(|error| ContributeError(error.to_string()))?;
+        Ok(bytes)
+    }
+
+    fn globals(&self, encoding: &str, sink: &mut dyn Sink) -> Result<(), ContributeError> {
+        let first = self.spec.databases.first().map_or("postgres", String::as_str);
+        let mut arguments: Vec<String> = ["--globals-only", "--no-password"].map(String::from).into();
+        arguments.extend(connection(&self.spec.server));
+        arguments.push(format!("--database={first}"));
+        let mut text = self.bytes_of(self.invocation("pg_dumpall", arguments)).map_err(|error| {
+            ContributeError(format!(
+                "{error} (dumping roles with their passwords needs a superuser; `globals = false` leaves \
+                them out)"
+            ))
+        })?;
+        // `pg_dumpall` omits `ALTER ROLE ALL` settings. Lists are stored quoted; other values need quoting.
+        let for_all = "SELECT format('ALTER ROLE ALL SET %I TO %s;', name, CASE WHEN name IN ('search_path', \
+             'temp_tablespaces', 'local_preload_libraries', 'session_preload_libraries') \
+             THEN value ELSE quote_literal(value) END) \
+             FROM pg_db_role_setting, unnest(setconfig) AS its, split_part(its, '=', 1) AS name, \
+             substr(its, length(name) + 2) AS value WHERE setdatabase = 0 AND setrole = 0";
+        let mut asking = psql(&self.spec.server, first).variable("PGCLIENTENCODING", RAW);
+        asking.arguments.push(format!("--command={for_all}").into());
+        text.push(b'\n');
+        text.extend(self.bytes_of(asking)?);
+        let [roles, tablespaces] = globals_in(text, encoding);
+        let mut put = |name: &str, role: &str, mut text: &[u8]| {
+            sink.put(file(name, role, "roles"), &mut text).map(drop).map_err(fault(name))
+        };
+        put("globals.sql", "globals", &roles)?;
+        if tablespaces.is_empty() { Ok(()) } else { put("tablespaces.sql", "tablespaces", &tablespaces) }
+    }
+
+    fn invocation(&self, program: &str, arguments: Vec<String>) -> Invocation {
+        with_secrets(&self.spec.server, self.spec.server.invocation(program, arguments))
+            .variable("PGCLIENTENCODING", RAW)
+    }
+
+    pub(super) fn dump_postgres(
+        &self,
+        into: &mut Attachment,
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        into.tool = Some(self.version_of("pg_dump")?);
+        let cluster = self.cluster()?;
+        into.version = Some(cluster.version);
+        into.details.insert("system_identifier".into(), cluster.system);
+        into.details.extend(cluster.directory.map(|path| ("data_directory".to_owned(), path)));
+        let groups = self.groups(cluster.databases, sink)?;
+        if self.spec.globals {
+            self.globals(&cluster.encoding, sink)?;
+        }
+        let mut databases = Vec::new();
+        let mut positions: Vec<String> = Vec::new();
+        let mut caveats = Caveats::default();
+        for group in &groups {
+            let mut moments = Vec::new();
+            for name in group {
+                moments.push(self.moment(name)?);
+            }
+            for moment in &mut moments {
+                into.details.insert(format!("lsn {}", moment.database), moment.position.clone());
+                positions.push(moment.position.clone());
+                databases.push(self.dump_database(moment, sink)?);
+                caveats.look(&mut moment.session, &self.spec.server.options)?;
+                moment.session.ask("COMMIT")?;
+            }
+            for moment in moments {
+                moment.session.close()?;
+            }
+        }
+        caveats.record(into, sink);
+        into.position = match (positions.first(), positions.last()) {
+            (Some(first), Some(last)) if first != last => Some(format!("{first} to {last}")),
+            (first, _) => first.cloned(),
+        };
+        let mut manifest = Manifest { counts_in_order: true, ..Manifest::of(into) };
+        if self.spec.globals {
+            manifest.restore.push("psql -d postgres -f globals.sql   # tablespaces.sql likewise".into());
+        }
+        manifest.restore.extend(databases.iter().map(|database| match database.name.as_str() {
+            name @ ("postgres" | "template1") => {
+                format!("pg_restore --clean --if-exists -d {name} < {}", database.file)
+            }
+            _ => format!("pg_restore --create --exit-on-error -d postgres < {}", database.file),
+        }));
+        manifest.databases = databases;
+        manifest.put(sink)
+    }
+}
+
+/// The roles and tablespaces in the output of `pg_dumpall`, whose bytes are kept. Names that are not UTF-8 are
+/// taken to have the `encoding` of the database that they were read in.
+fn globals_in(bytes: Vec<u8>, encoding: &str) -> [Vec<u8>; 2] {
+    match String::from_utf8(bytes) {
+        Ok(text) => {
+            let Globals { roles, tablespaces } = Globals::read(&text);
+            [roles, tablespaces].map(String::into_bytes)
+        }
+        Err(other) => {
+            // Each byte passes as the character with its number.
+            let text: String = other.into_bytes().into_iter().map(char::from).collect();
+            let text = text.replacen(&format!("encoding = '{RAW}'"), &format!("encoding = '{encoding}'"), 1);
+            let Globals { roles, tablespaces } = Globals::read(&text);
+            [roles, tablespaces].map(|text| text.chars().map(|c| c as u8).collect())
+        }
+    }
+}
+
+/// The server's address as arguments for all PostgreSQL programs.
+pub fn connection(server: &Server) -> Vec<String> {
+    let socket = server.socket.as_ref().map(|dir| dir.to_string_lossy().into_owned());
+    let host = socket.or_else(|| server.host.clone());
+    [
+        host.map(|host| format!("--host={host}")),
+        server.port.map(|port| format!("--port={port}")),
+        server.user.as_ref().map(|user| format!("--username={user}")),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
+}
+
+/// Adds the variables in which libpq finds passwords.
+pub fn with_secrets(server: &Server, mut invocation: Invocation) -> Invocation {
+    if let Some(file) = &server.credentials_file {
+        invocation = invocation.variable("PGPASSFILE", file);
+    }
+    if let Some(password) = &server.password {
+        invocation = invocation.variable("PGPASSWORD", password.expose());
+    }
+    invocation.variable("PGAPPNAME", "lifeboat").variable("PGCLIENTENCODING", "UTF8")
+}
+
+/// `psql` on `database`, quiet, unaligned, and stopping at the first error.
+pub fn psql(server: &Server, database: &str) -> Invocation {
+    let mut arguments: Vec<String> =
+        ["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--no-password", "--set=ON_ERROR_STOP=1"]
+            .map(String::from)
+            .into();
+    arguments.extend(connection(server));
+    arguments.push(format!("--dbname={}", conninfo(database)));
+    with_secrets(server, server.invocation("psql", arguments))
+}
+
+/// Wraps `database` in a connection string, because a bare name containing `=` would be misparsed.
+pub fn conninfo(database: &str) -> String {
+    format!("dbname='{}'", database.replace('\\', "\\\\").replace('\'', "\\'"))
+}
+
+/// A connection that is kept open.
+struct Session {
+    dialogue: Dialogue,
+    database: String,
+}
+
+impl Session {
+    /// The result of `query`, line by line.
+    fn ask(&mut self, query: &str) -> Result<String, ContributeError> {
+        let failed = fault(format!("database {:?}", self.database));
+        self.dialogue.say(&format!("{query};\n\\echo {MARK}\n")).map_err(&failed)?;
+        let mut answer = Vec::new();
+        loop {
+            match self.dialogue.line().map_err(&failed)? {
+                line if line == MARK => return Ok(answer.join("\n")),
+                line => answer.push(line),
+            }
+        }
+    }
+
+    fn close(self) -> Result<(), ContributeError> {
+        let failed = fault(format!("database {:?}", self.database));
+        self.dialogue.finish().map_err(failed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_name_is_never_taken_for_a_connection_string() {
+        assert_eq!(conninfo("a=b 'c' \\"), "dbname='a=b \\'c\\' \\\\'");
+    }
+
+    #[test]
+    fn a_password_is_in_no_argument() {
+        let server = Server {
+            password: Some(crate::base::secret::SecretText::new("hunter2".into())),
+            port: Some(5433),
+            user: Some("backup".into()),
+            ..Server::default()
+        };
+        let invocation = psql(&server, "postgres");
+        assert!(!invocation.display().contains("hunter2"), "{}", invocation.display());
+        assert!(invocation.display().contains("--port=5433 --username=backup"));
+    }
+}

@@ -1,0 +1,174 @@
+//! What a backup finds out about a PostgreSQL database besides its dump: counts, checksums and caveats.
+//!
+//! All of it is read in the transaction whose snapshot `pg_dump` uses. The checksums take a second reading of
+//! every table, which runs beside `pg_dump`; `verify = false` saves that work.
+
+use std::collections::BTreeMap;
+use std::io::{self, BufReader, Read};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::thread;
+
+use crate::database::caveats;
+use crate::database::client::fault;
+use crate::database::manifest::{Database, POSTGRES_TABLES};
+use crate::database::postgres::Session;
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use crate::system::action::contents::{self, Contents};
+
+/// `pg_dump` options that choose objects, and thereby leave out large objects unless those are asked for.
+const CHOOSING: [&str; 7] = ["--table", "--schema", "--extension", "-t", "-n", "-s", "-e"];
+const WITHOUT_LARGE: [&str; 3] = ["--no-large", "--no-blobs", "-B"];
+const WITH_LARGE: [&str; 3] = ["--large-objects", "--blobs", "-b"];
+/// Other options that leave out tables or rows, or that write values in another way.
+const ALTERING: [&str; 13] = [
+    "--exclude-",
+    "--section",
+    "--filter",
+    "--no-unlogged",
+    "--no-data",
+    "--statistics-only",
+    "--enable-row-security",
+    "--role",
+    "--encoding",
+    "--extra-float",
+    "-T",
+    "-N",
+    "-E",
+];
+
+/// The ordinary tables that a dump has rows of, after `SELECT`.
+const TABLES: &str = "FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
+    WHERE c.relkind = 'r' AND c.relpersistence <> 't' \
+    AND (c.relpersistence = 'p' OR NOT pg_is_in_recovery()) AND n.nspname <> 'information_schema' \
+    AND left(n.nspname, 3) <> 'pg_' AND has_schema_privilege(n.oid, 'USAGE') \
+    AND has_table_privilege(c.oid, 'SELECT') \
+    AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
+/// The manifest is UTF-8. A table whose name may not be is known by its checksum alone.
+const HAS_PLAIN_NAME: &str = "AND (getdatabaseencoding() = 'UTF8' OR nspname || relname !~ '[^[:ascii:]]')";
+/// Rows that are spread by the hash of an enum go to other partitions after a load.
+const KEEPS_ITS_ROWS: &str = "AND NOT EXISTS (SELECT FROM pg_partition_ancestors(c.oid) \
+    JOIN pg_partitioned_table ON partrelid = relid JOIN pg_opclass o ON o.oid = ANY (partclass) \
+    WHERE partstrat = 'h' AND opcname = 'enum_ops')";
+
+const WITHOUT_LARGE_OBJECTS: (&str, &str) = (
+    "the `options` leave the large objects of these databases out of the dump",
+    "SELECT current_database() WHERE EXISTS (SELECT FROM pg_largeobject_metadata)",
+);
+/// What comes back differently, and the query that names it.
+const CAVEATS: [(&str, &str); 3] = [
+    (
+        "these subscriptions are restored disabled (`lifeboat man databases` says what to do)",
+        "SELECT format('%I in %I', subname, datname) FROM pg_subscription JOIN pg_database d \
+         ON d.oid = subdbid WHERE subenabled AND datname = current_database() ORDER BY 1",
+    ),
+    (
+        "these materialized views are filled from foreign tables, and stay empty if a restore cannot reach those",
+        "WITH RECURSIVE far(oid) AS (SELECT oid FROM pg_class WHERE relkind = 'f' UNION SELECT ev_class FROM far \
+         JOIN pg_depend ON refobjid = far.oid JOIN pg_rewrite r ON r.oid = objid AND classid = r.tableoid) \
+         SELECT format('%I in %I', relname, current_database()) FROM far JOIN pg_class c ON c.oid = far.oid \
+         WHERE relkind = 'm' AND relispopulated ORDER BY 1",
+    ),
+    (
+        "the money in these databases can be loaded only by a server with the same lc_monetary",
+        "SELECT format('%I (%s)', current_database(), current_setting('lc_monetary')) \
+         WHERE (-1234.5)::money::text <> '-$1,234.50' AND EXISTS (SELECT FROM pg_attribute \
+         WHERE atttypid IN ('money'::regtype, 'money[]'::regtype) AND attrelid >= 16384)",
+    ),
+];
+
+fn has_any(options: &[String], starts: &[&str]) -> bool {
+    options.iter().any(|word| starts.iter().any(|start| word.starts_with(start)))
+}
+
+/// True if a dump with these `options` has every row, as the server prints it by default.
+pub(super) fn is_whole(options: &[String]) -> bool {
+    !has_any(options, &[&CHOOSING[..], &WITHOUT_LARGE, &ALTERING].concat())
+}
+
+/// Statements for `psql` that print a database's data as `contents::postgres` reads them; see the file.
+pub fn contents_query(again: bool, with_sequences: bool) -> String {
+    let lines: Vec<&str> =
+        include_str!("contents.sql").lines().filter(|line| !line.starts_with("--")).collect();
+    format!("\\set again {again}\n\\set sequences {with_sequences}\n{}\n", lines.join("\n"))
+}
+
+/// Runs `dump`, and meanwhile records in `database` what the server has.
+pub(super) fn beside(
+    session: &mut Session,
+    database: &mut Database,
+    dump: impl FnOnce() -> Result<(), ContributeError>,
+) -> Result<(), ContributeError> {
+    // A snapshot does not protect from TRUNCATE, which must not come between the two readings.
+    session.ask(&format!(
+        "SELECT format('LOCK ONLY %s IN ACCESS SHARE MODE', c.oid::regclass) {TABLES} \\gexec\n"
+    ))?;
+    let tables = tables(session)?;
+    // Also compare the table count, so that a database without tables is still verified.
+    database.expect = BTreeMap::from([(POSTGRES_TABLES.to_owned(), session.ask(POSTGRES_TABLES)?)]);
+    let has_failed = AtomicBool::new(false);
+    let (dumped, read) = thread::scope(|scope| {
+        let reading = scope.spawn(|| checksums(session, &has_failed));
+        let dumped = dump();
+        has_failed.store(dumped.is_err(), Ordering::Relaxed);
+        (dumped, reading.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    });
+    dumped?;
+    database.contents = read.map_err(fault(format!("database {:?}", database.name)))?;
+    for (schema, name, quoted) in tables {
+        let sum = database.contents.tables.get(&contents::postgres::key(schema.as_bytes(), name.as_bytes()));
+        database
+            .expect
+            .extend(sum.map(|sum| (format!("SELECT count(*) FROM ONLY {quoted}"), sum.rows.to_string())));
+    }
+    Ok(())
+}
+
+/// The tables whose rows a restore can count: schema, name, and both as SQL.
+fn tables(session: &mut Session) -> Result<Vec<(String, String, String)>, ContributeError> {
+    let knows_ancestors = session.ask("SELECT current_setting('server_version_num')::int >= 120000")? == "t";
+    let list = session.ask(&format!(
+        "SELECT coalesce(json_agg(json_build_array(nspname, relname, format('%I.%I', nspname, relname))), \
+         '[]'::json)::text {TABLES} {HAS_PLAIN_NAME} {}",
+        if knows_ancestors { KEEPS_ITS_ROWS } else { "" }
+    ))?;
+    serde_json::from_str(&list)
+        .map_err(|error| ContributeError(format!("unexpected answer from psql: {error}")))
+}
+
+/// Sequences are left out, because they move on regardless of the snapshot.
+fn checksums(session: &mut Session, has_failed: &AtomicBool) -> io::Result<Contents> {
+    session.dialogue.say(&contents_query(false, false))?;
+    let answer = Until { inner: &mut session.dialogue, has_failed };
+    contents::postgres::read(&mut BufReader::with_capacity(64 << 10, answer))
+}
+
+/// Ends a reading whose dump has failed.
+struct Until<'a, R> {
+    inner: R,
+    has_failed: &'a AtomicBool,
+}
+
+impl<R: Read> Read for Until<'_, R> {
+    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
+        if self.has_failed.load(Ordering::Relaxed) { Ok(0) } else { self.inner.read(into) }
+    }
+}
+
+/// The caveats of a server's databases: each sentence, with the objects that it is about.
+#[derive(Default)]
+pub(super) struct Caveats(BTreeMap<&'static str, Vec<String>>);
+
+impl Caveats {
+    pub(super) fn look(&mut self, session: &mut Session, options: &[String]) -> Result<(), ContributeError> {
+        let lacks_large =
+            has_any(options, &WITHOUT_LARGE) || has_any(options, &CHOOSING) && !has_any(options, &WITH_LARGE);
+        for (what, query) in CAVEATS.into_iter().chain(lacks_large.then_some(WITHOUT_LARGE_OBJECTS)) {
+            self.0.entry(what).or_default().extend(session.ask(query)?.lines().map(str::to_owned));
+        }
+        Ok(())
+    }
+
+    pub(super) fn record(self, into: &mut Attachment, sink: &mut dyn Sink) {
+        self.0.into_iter().for_each(|(what, names)| caveats::record(into, sink, what, &names));
+    }
+}

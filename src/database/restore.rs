@@ -1,0 +1,383 @@
+//! Turns an attachment into the actions that load it, for `lifeboat database restore` and for plans.
+//!
+//! Dumps are streamed from the snapshot to the programs' standard input. If the destination already exists,
+//! the load fails before changing anything, unless replacing is allowed. Files and databases are created
+//! under a temporary name, checked against the results recorded with the dump, and then renamed. A failure or
+//! interruption before the rename leaves the old data unchanged.
+
+mod cluster;
+mod files;
+mod mysql;
+mod postgres;
+mod recover;
+mod redis;
+mod request;
+mod sqlite;
+
+use std::path::Path;
+
+use crate::base::hex;
+use crate::database::manifest::{Database, Manifest};
+use crate::repo::snapshot::attachment::{AttachedFile, Attachment};
+use crate::repo::snapshot::engine::Engine;
+use crate::system::action::task::{DumpTask, Task};
+use crate::system::action::{Action, Check, CommandLine, Operation, Stage, Stdin};
+use crate::system::container::inside::Inside;
+
+pub use crate::database::restore::recover::Recovery;
+
+/// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
+const STAGED_MAX_BYTES: usize = 44;
+
+/// The end of the message about a tablespace that cannot be created.
+const WITHOUT_SPACES: &str = "databases are loaded into the server's default tablespace instead";
+
+/// The destination of a restored database. Missing values are taken from the attachment.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Target {
+    pub host: Option<String>,
+    /// The socket: a directory for PostgreSQL, a file for the others.
+    pub socket: Option<String>,
+    pub port: Option<String>,
+    pub user: Option<String>,
+    /// A file in the database's own format with user and password.
+    pub credentials_file: Option<String>,
+    pub run_as: Option<String>,
+    /// The file or directory of a database without a server.
+    pub path: Option<String>,
+    /// The directory of the programs, if they are not in `PATH`.
+    pub bin_dir: Option<String>,
+    /// The program that loads a `command` dump, with its arguments.
+    pub program: Vec<String>,
+    /// Only these databases; all if empty.
+    pub databases: Vec<String>,
+    /// Databases to leave out. The roles and users of the dump are restored even if no database is left.
+    pub without: Vec<String>,
+    /// The name that the one chosen database gets, in place of its own.
+    pub rename: Option<String>,
+    /// Only these tables of the one chosen database; all if empty.
+    pub tables: Vec<String>,
+    pub replace: bool,
+    /// Put a database in place although its load has known errors, or differs from the dump.
+    pub accept: bool,
+    /// The number of connections that load a database; `None` leaves it to the engine.
+    pub jobs: Option<u16>,
+    /// True if an interrupted run may already have moved the databases into place. Existing databases are
+    /// then compared with the dump and kept.
+    pub resumes: bool,
+    /// The snapshot's short id, which lets a retry find the data loaded by an earlier attempt.
+    pub snapshot: String,
+    /// True if the server was started for this run, so that the addresses in the attachment do not apply.
+    pub is_ours: bool,
+    /// For a base backup: replay the archived log on it.
+    pub recovery: Option<Recovery>,
+    /// The container in which the programs run.
+    pub container: Option<Inside>,
+    /// The root directory for the commands; the machine's own if `None`.
+    pub chroot: Option<String>,
+}
+
+/// An attachment that cannot be restored as requested.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("{0}")]
+pub struct RestoreError(pub String);
+
+fn wrong<T>(what: impl Into<String>) -> Result<T, RestoreError> {
+    Err(RestoreError(what.into()))
+}
+
+/// The actions that load `attachment` into `target`, in order. There is a `manifest` unless the dump was
+/// incomplete.
+pub fn actions(
+    attachment: &Attachment,
+    manifest: Option<&Manifest>,
+    target: &Target,
+) -> Result<Vec<Action>, RestoreError> {
+    let name = attachment.engine.as_deref().unwrap_or_default();
+    let Some(engine) = Engine::parse(name) else {
+        return wrong(format!("{} is of a kind {name:?} that this version does not know", attachment.name));
+    };
+    let target = target.completed(attachment, engine);
+    let restore = Restore { attachment, manifest, target: &target, engine };
+    if !target.databases.is_empty() && !engine.has_server() && engine != Engine::Redis {
+        return wrong(format!("a dump of {name} is restored whole: leave out the names of databases"));
+    }
+    if target.container.is_some() && !engine.loads_by_client() {
+        return wrong(format!(
+            "a dump of {name} is restored as files: name their place on this machine with --to"
+        ));
+    }
+    restore.admit_request()?;
+    let actions = match engine {
+        Engine::Postgres => restore.postgres(),
+        Engine::PostgresBase => restore.base(),
+        Engine::Mysql | Engine::Mariadb => restore.mysql(),
+        Engine::Sqlite => restore.sqlite(),
+        Engine::Redis => restore.redis(),
+        Engine::Command => restore.program(),
+    };
+    Ok(actions?.into_iter().map(|action| target.placed(action)).collect())
+}
+
+/// A question to a server about one database of a dump.
+pub struct Presence {
+    pub database: String,
+    /// Whether every server has this database. It then counts as present only if something was made in it.
+    pub is_common: bool,
+    /// Changes nothing. It is "done already" if the server has the database, and fails if none answers.
+    pub action: Action,
+}
+
+/// The questions that show which databases of `attachment` the server has; none for a dump without a server.
+pub fn presence(attachment: &Attachment, target: &Target) -> Vec<Presence> {
+    let engine = attachment.engine();
+    let Some(engine) = engine.filter(|engine| engine.has_server()) else { return Vec::new() };
+    let target = target.completed(attachment, engine);
+    let restore = Restore { attachment, manifest: None, target: &target, engine };
+    let ask = |file: &AttachedFile| {
+        let (database, is_postgres) = (file.subject.clone(), engine == Engine::Postgres);
+        let command =
+            if is_postgres { restore.postgres_has(&database) } else { restore.mysql_has(&database) };
+        let title = format!("look for the database {database}");
+        let action = restore.action(Task::Find(database.clone()), title, &[], vec![command.clone()]);
+        let action = Action { check: Some(Check::Prints { command, text: "1".into() }), ..action };
+        Presence {
+            is_common: is_postgres && postgres::is_common(&database),
+            database,
+            action: target.placed(action),
+        }
+    };
+    restore.files("dump").map(ask).collect()
+}
+
+impl Target {
+    fn completed(&self, attachment: &Attachment, engine: Engine) -> Self {
+        let mut target = self.clone();
+        if target.is_ours {
+            return target;
+        }
+        target.container = self.container_for(attachment);
+        // Addresses and accounts inside a container mean nothing outside, and the other way round.
+        let fits = target.container.is_some() == attachment.details.contains_key("container");
+        let recorded = |name: &str| attachment.details.get(name).filter(|_| fits || name == "path").cloned();
+        let is_inside = target.container.is_some();
+        // Take the whole address from either the target or the attachment: one host's port means nothing on
+        // another host.
+        if target.host.is_none() && target.socket.is_none() && target.port.is_none() {
+            (target.host, target.socket, target.port) =
+                (recorded("host"), recorded("socket"), recorded("port"));
+        }
+        target.user = target.user.or_else(|| recorded("user"));
+        target.run_as = target.run_as.or_else(|| recorded("run_as"));
+        target.credentials_file = target.credentials_file.or_else(|| recorded("credentials_file"));
+        target.bin_dir = target
+            .bin_dir
+            .or_else(|| recorded("bin_dir").filter(|dir| is_inside || self.has_client(dir, engine)));
+        if matches!(engine, Engine::Sqlite | Engine::Redis) {
+            target.path = target.path.or_else(|| recorded("path"));
+        }
+        target
+    }
+
+    /// The container that `attachment` is loaded in: the chosen one, or its own if no other place is named.
+    pub fn container_for(&self, attachment: &Attachment) -> Option<Inside> {
+        let has_client = attachment.engine().is_some_and(Engine::loads_by_client);
+        let is_elsewhere = self.host.is_some() || self.socket.is_some() || self.port.is_some();
+        let own = || (has_client && !is_elsewhere).then(|| Inside::recorded(attachment))?;
+        let inside = self.container.clone().or_else(own)?;
+        Some(Inside { account: self.run_as.clone().or(inside.account), ..inside })
+    }
+
+    fn placed(&self, mut action: Action) -> Action {
+        action.commands_mut().for_each(|command| command.container.clone_from(&self.container));
+        action
+    }
+
+    /// Whether `dir`, where the backup found its programs, has those for a load on this machine.
+    fn has_client(&self, dir: &str, engine: Engine) -> bool {
+        let root = self.chroot.as_deref().unwrap_or_default();
+        let has = |program: &str| Path::new(&format!("{root}{dir}/{program}")).is_file();
+        match engine {
+            Engine::Mysql => has("mysql"),
+            Engine::Mariadb => has("mariadb"),
+            Engine::Sqlite => has("sqlite3"),
+            Engine::Redis => has("redis-cli") || has("valkey-cli"),
+            // PostgreSQL's programs are chosen by their versions.
+            Engine::Postgres | Engine::PostgresBase | Engine::Command => false,
+        }
+    }
+
+    /// Builds a command that runs `program` with the target's account and paths.
+    fn command<'w>(&self, program: &str, words: impl IntoIterator<Item = &'w str>) -> CommandLine {
+        let program = match &self.bin_dir {
+            Some(dir) => format!("{}/{program}", dir.trim_end_matches('/')),
+            None => program.to_owned(),
+        };
+        let words = words.into_iter().map(str::to_owned);
+        let mut command = CommandLine::new(std::iter::once(program).chain(words)).variable("LC_ALL", "C");
+        command.user = self.run_as.clone();
+        command.chroot = self.chroot.clone();
+        command
+    }
+
+    /// A short shell script; `words` are its parameters, never inserted into its text.
+    fn script(&self, script: &str, words: &[&str]) -> CommandLine {
+        let mut command =
+            CommandLine::new(["sh", "-c", script, "sh"].into_iter().chain(words.iter().copied()));
+        command.chroot = self.chroot.clone();
+        command
+    }
+
+    /// Fails unless `command`, which reads no input, prints exactly `text`.
+    fn must_print(&self, command: &CommandLine, text: &str) -> CommandLine {
+        let script = "expected=$1; shift; found=$(\"$@\") || exit 1; [ \"$found\" = \"$expected\" ] || \
+                      { shift $(($# - 1)); echo \"expected $expected, found $found: $1\" >&2; exit 1; }";
+        let words: Vec<&str> = std::iter::once(text).chain(command.argv.iter().map(String::as_str)).collect();
+        let mut whole = self.script(script, &words);
+        (whole.user, whole.env) = (command.user.clone(), command.env.clone());
+        whole
+    }
+
+    /// `--flag=value` for each value that is set.
+    fn flags(&self, flags: &[(&str, &Option<String>)]) -> Vec<String> {
+        let options_given =
+            flags.iter().filter_map(|(flag, value)| Some(format!("{flag}={}", value.as_ref()?)));
+        options_given.collect()
+    }
+}
+
+struct Restore<'a> {
+    attachment: &'a Attachment,
+    manifest: Option<&'a Manifest>,
+    target: &'a Target,
+    engine: Engine,
+}
+
+impl Restore<'_> {
+    fn entry(&self, file: &str) -> Stdin {
+        Stdin::Entry(format!("{}/{file}", self.attachment.path))
+    }
+
+    fn files(&self, role: &str) -> impl Iterator<Item = &AttachedFile> {
+        self.attachment.files.iter().filter(move |file| file.role == role)
+    }
+
+    fn file(&self, role: &str) -> Result<&str, RestoreError> {
+        match self.files(role).next() {
+            Some(file) => Ok(&file.path),
+            None => wrong(format!("{} holds no {role}: the dump is incomplete", self.attachment.name)),
+        }
+    }
+
+    fn action(&self, task: Task, title: String, needs: &[Task], commands: Vec<CommandLine>) -> Action {
+        let name = &self.attachment.name;
+        let compared = if let Task::Verify(database) = &task { self.expectations(database) } else { None };
+        let recorded = if let Task::Verify(database) = &task { self.described_as(database) } else { None };
+        let mut recorded = recorded.map(|one| one.contents.clone()).unwrap_or_default();
+        if !self.target.tables.is_empty() {
+            recorded.large_objects = None;
+        }
+        Action {
+            recorded,
+            accepts_errors: self.target.accept,
+            programs: self.target.bin_dir.clone(),
+            // A partial load would block a retry, unless it may be replaced or used a temporary name.
+            repeatable: self.target.replace || self.engine.has_server(),
+            rows: compared.map(Database::rows),
+            needs: needs.iter().map(|need| need.id(name)).collect(),
+            dump: Some(DumpTask { name: name.clone(), task: task.clone() }),
+            ..Action::new(task.id(name), title, Stage::Databases, commands)
+        }
+    }
+
+    /// The action that writes the dump to the file `path`.
+    fn place(&self, path: &str, title: String, commands: Vec<CommandLine>) -> Action {
+        let writes = self.target.chroot.is_none().then(|| path.to_owned());
+        Action { writes, ..self.action(Task::Whole, title, &[], commands) }
+    }
+
+    /// What the manifest says of the dump's `database`.
+    fn described_as(&self, database: &str) -> Option<&Database> {
+        self.manifest?.databases.iter().find(|one| one.name == database)
+    }
+
+    /// The same, if it has queries. They are about the whole database, so they do not apply to single tables.
+    fn expectations(&self, database: &str) -> Option<&Database> {
+        self.described_as(database).filter(|one| !one.expect.is_empty() && self.target.tables.is_empty())
+    }
+}
+
+/// True if `action` would feed `dump` to the user's own program, and nobody has allowed replacing data.
+/// Unlike the built-in engines, such a program cannot be asked whether its database is empty.
+pub fn replaces_unasked(action: &Action, dump: &Attachment) -> bool {
+    let Operation::Run { commands } = &action.operation else { return false };
+    let reads = |command: &CommandLine| match &command.stdin {
+        Stdin::Entry(path) => Path::new(path).starts_with(&dump.path),
+        _ => false,
+    };
+    dump.engine() == Some(Engine::Command) && !action.repeatable && commands.iter().any(reads)
+}
+
+/// True if `task` does not change existing data.
+pub fn touches_nothing(task: &Task) -> bool {
+    match task {
+        Task::Begin | Task::Roles | Task::RolesKept | Task::Tablespaces | Task::Verify(_) => true,
+        Task::Load(name) => !postgres::is_common(name),
+        _ => false,
+    }
+}
+
+/// The database that is restored once `task`, which is that of one of `actions`, is done.
+pub fn completes<'t>(task: &'t Task, actions: &[Action]) -> Option<&'t str> {
+    let is_placed = |name: &String| actions.iter().any(|one| one.task() == Some(&Task::Place(name.clone())));
+    match task {
+        Task::Place(name) => Some(name),
+        Task::Load(name) if postgres::is_common(name) && !is_placed(name) => Some(name),
+        _ => None,
+    }
+}
+
+/// The names of a database during its restore.
+struct Stages {
+    /// The name in the dump, by which tasks and the manifest know the database.
+    source: String,
+    /// The name that it has in the end.
+    name: String,
+    /// The common prefix of the temporary names below.
+    prefix: String,
+    /// The name while the database is being loaded.
+    loading: String,
+    /// The name once the load is complete.
+    loaded: String,
+    /// The name under which a load with known errors is kept.
+    flawed: String,
+    /// The name under which the replaced data is temporarily kept.
+    old: String,
+}
+
+impl Restore<'_> {
+    fn stages(&self, source: &str) -> Stages {
+        let name = self.target.rename.as_deref().unwrap_or(source);
+        let short = if name.len() <= STAGED_MAX_BYTES {
+            name.to_owned()
+        } else {
+            hex::encode(&blake3::hash(name.as_bytes()).as_bytes()[..16])
+        };
+        // A load of some tables must never be taken for a load of the whole, nor one database for another.
+        let short = if self.target.tables.is_empty() && name == source {
+            short
+        } else {
+            let request = format!("{source:?} {name:?} {:?}", self.target.tables);
+            let start: String = short.chars().filter(char::is_ascii_alphanumeric).take(30).collect();
+            format!("{start}_{}", hex::encode(&blake3::hash(request.as_bytes()).as_bytes()[..4]))
+        };
+        let prefix = format!("{short}_lifeboat_");
+        let loaded = format!("{prefix}{}", self.target.snapshot);
+        let flawed = format!("{prefix}x{}", self.target.snapshot);
+        let (loading, old) = (format!("{prefix}loading"), format!("{prefix}old"));
+        Stages { source: source.to_owned(), name: name.to_owned(), loading, loaded, flawed, old, prefix }
+    }
+}
+
+#[cfg(test)]
+mod tests;

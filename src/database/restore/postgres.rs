@@ -1,0 +1,266 @@
+//! PostgreSQL: loads each database under a temporary name, verifies it, and then swaps it with the existing
+//! database by renaming both.
+//!
+//! No existing data is changed until the last step, which is a single transaction, so a failed or interrupted
+//! load leaves the old database in use. A database is restored even if other databases or the roles fail: any
+//! missing role that it needs is created without a password. The temporary name of a fully loaded database
+//! includes the snapshot id, so the next attempt can find it and resume.
+//!
+//! The databases `postgres` and `template1` are the exception, because every server has them: they are filled
+//! in place, each in one transaction. Single tables are loaded and verified in a temporary database too, and
+//! then loaded once more into the live one.
+//!
+//! The work is done by the POSIX shell scripts in `postgres/`, which need only what a server's container has.
+
+mod compare;
+mod globals;
+
+use crate::database::postgres::conninfo;
+use crate::database::postgres::roles::literal;
+use crate::database::restore::{Restore, RestoreError, Stages, wrong};
+use crate::repo::snapshot::attachment::AttachedFile;
+use crate::system::action::task::{STATUSES, Task};
+use crate::system::action::{Action, Check, CommandLine, Fallback};
+
+/// The maintenance database, which always exists and is used for connecting.
+const COMMON: &str = "postgres";
+
+const SERVER: &str = include_str!("postgres/server.sh");
+const ARCHIVE: &str = include_str!("postgres/archive.sh");
+const MAKE_ROLES: &str = include_str!("postgres/make_roles.sh");
+const DESCRIBE: &str = include_str!("postgres/describe.sh");
+const CHOOSE: &str = include_str!("postgres/choose.sh");
+const DROP: &str = include_str!("postgres/drop.sh");
+const LOAD: &str = include_str!("postgres/load.sh");
+const FILL: &str = include_str!("postgres/fill.sh");
+const TABLES: &str = include_str!("postgres/tables.sh");
+const PLACE: &str = include_str!("postgres/place.sh");
+
+/// Fails if the query on standard input finds databases.
+const NONE_EXISTS: &str = r#"
+there=$(sql postgres) || exit 1
+[ -z "$there" ] || fail "$EXISTS" "these databases already exist: $there""#;
+
+/// True for a database that every server has.
+pub fn is_common(name: &str) -> bool {
+    [COMMON, "template1"].contains(&name)
+}
+
+impl Restore<'_> {
+    pub(super) fn postgres(&self) -> Result<Vec<Action>, RestoreError> {
+        if let Some(name) = self.target.rename.as_deref().filter(|name| is_common(name)) {
+            return wrong(format!("every server has a database {name}: choose another name with --as"));
+        }
+        let (in_place, staged): (Vec<&AttachedFile>, Vec<&AttachedFile>) =
+            self.chosen()?.into_iter().partition(|file| is_common(&file.subject) && !self.is_beside());
+        let stages: Vec<Stages> = staged.iter().map(|file| self.stages(&file.subject)).collect();
+        let mut actions = vec![self.postgres_begin(&staged, &stages)];
+        actions.extend(self.postgres_globals());
+        let ids = |actions: &[Action]| actions.iter().map(|action| action.id.clone()).collect::<Vec<_>>();
+        let globals = ids(&actions[1..]);
+        let mut places = Vec::new();
+        for (file, stage) in staged.iter().zip(&stages) {
+            actions.push(Action { after: globals.clone(), ..self.postgres_load(file, stage) });
+            actions.push(self.postgres_compare(file, Some(stage)));
+            places.push(self.postgres_place(file, stage));
+        }
+        // Load all databases before renaming any, so that an interrupted run can reuse what it has loaded.
+        let loads = ids(&actions);
+        actions.extend(places.into_iter().map(|place| Action { after: loads.clone(), ..place }));
+        for file in in_place {
+            actions.push(Action { after: ids(&actions), ..self.postgres_fill(file) });
+            actions.push(self.postgres_compare(file, None));
+        }
+        // The check of existing roles comes last, because a plan may stop at the first failure.
+        let before = ids(&actions);
+        actions.extend(self.postgres_kept().map(|kept| Action { after: before, ..kept }));
+        Ok(actions)
+    }
+
+    /// True if a copy or some tables are wanted, rather than the databases as they were.
+    fn is_beside(&self) -> bool {
+        self.target.rename.is_some() || !self.target.tables.is_empty()
+    }
+
+    /// The server's host, or the directory of its socket.
+    fn postgres_host(&self) -> &Option<String> {
+        if self.target.socket.is_some() { &self.target.socket } else { &self.target.host }
+    }
+
+    /// A `psql` command that connects to `database` and stops at the first error.
+    fn psql(&self, database: &str) -> CommandLine {
+        let (target, host) = (self.target, self.postgres_host());
+        let server =
+            target.flags(&[("--host", host), ("--port", &target.port), ("--username", &target.user)]);
+        let name = format!("--dbname={}", conninfo(database));
+        let words = ["--no-psqlrc", "--quiet", "--no-align", "--tuples-only", "--no-password"].into_iter();
+        let words = words.chain(["--set=ON_ERROR_STOP=1", "--set=SHOW_CONTEXT=never"]);
+        let words = words.chain(server.iter().map(String::as_str)).chain([name.as_str()]);
+        let command = target.command("psql", words).variable("PGCLIENTENCODING", "SQL_ASCII");
+        match &target.credentials_file {
+            Some(file) => command.variable("PGPASSFILE", file),
+            None => command,
+        }
+    }
+
+    /// The script of `parts`, after `server.sh`. Comments are left out, because plans and `--dry-run` show it.
+    fn on_server(&self, parts: &[&str], words: &[&str]) -> CommandLine {
+        let lines = [STATUSES, SERVER].into_iter().chain(parts.iter().copied()).flat_map(str::lines);
+        let lines: Vec<&str> =
+            lines.filter(|line| !line.is_empty() && !line.trim_start().starts_with('#')).collect();
+        let target = self.target;
+        let bin = target.bin_dir.as_ref().map(|dir| format!("{}/", dir.trim_end_matches('/')));
+        let server = [&bin, self.postgres_host(), &target.port, &target.user];
+        let mut all: Vec<&str> = server.map(|word| word.as_deref().unwrap_or_default()).into();
+        all.extend(words);
+        let psql = self.psql(COMMON);
+        CommandLine { user: psql.user, env: psql.env, ..target.script(&lines.join("\n"), &all) }
+    }
+
+    /// The same, after `archive.sh`, with the dump `file` on standard input and the chosen tables last.
+    fn on_dump(&self, file: &AttachedFile, parts: &[&str], words: &[&str]) -> CommandLine {
+        let writer = major(self.attachment.tool.as_deref()).unwrap_or(0).to_string();
+        let home = self.attachment.details.get("bin_dir").map_or("", String::as_str);
+        let (mut script, mut all) = (vec![ARCHIVE], vec![writer.as_str(), home]);
+        script.extend((!self.target.tables.is_empty()).then_some(CHOOSE));
+        script.extend(parts);
+        all.extend(words);
+        all.extend(self.target.tables.iter().map(String::as_str));
+        CommandLine { stdin: self.entry(&file.path), ..self.on_server(&script, &all) }
+    }
+
+    /// An action that creates tables. `commands` is passed `--no-tablespaces` if the tablespaces could not be
+    /// created, and in a rehearsal, where their directories belong to the machine's real server.
+    fn creating(&self, action: Action, commands: impl Fn(&str) -> Vec<CommandLine>) -> Action {
+        let (option, is_ours) = ("--no-tablespaces", self.target.is_ours);
+        let fallback = self.files("tablespaces").next().filter(|_| !is_ours).map(|_| Fallback {
+            without: Task::Tablespaces.id(&self.attachment.name),
+            commands: commands(option),
+        });
+        Action { fallback, operation: commands(if is_ours { option } else { "" }).into(), ..action }
+    }
+
+    /// Checks that the server responds and, unless replacing or resuming, that the databases do not exist.
+    fn postgres_begin(&self, files: &[&AttachedFile], stages: &[Stages]) -> Action {
+        let mut commands = vec![self.psql(COMMON).reads("SELECT 1;\n")];
+        if !self.target.tables.is_empty() {
+            let each = files.iter().zip(stages);
+            commands.extend(each.map(|(file, stage)| self.postgres_tables("look", file, stage, "")));
+        } else if !self.target.replace && !self.target.resumes && !stages.is_empty() {
+            let names: Vec<&str> = stages.iter().map(|stage| stage.name.as_str()).collect();
+            let query =
+                format!("SELECT string_agg(datname, ', ' ORDER BY datname) FROM {};\n", one_of(&names));
+            commands.push(self.on_server(&[NONE_EXISTS], &[]).reads(query));
+        }
+        self.action(Task::Begin, "inspect the server".into(), &[], commands)
+    }
+
+    /// Prints 1 if the server has the database `name` or, for one that every server has, anything in it.
+    pub(super) fn postgres_has(&self, name: &str) -> CommandLine {
+        if is_common(name) {
+            self.psql(name).reads(has_objects())
+        } else {
+            self.psql(COMMON).reads(format!("SELECT count(*) FROM {};\n", one_of(&[name])))
+        }
+    }
+
+    /// The names that a database may have once it is loaded, the likeliest first.
+    fn loaded_as<'s>(&self, stage: &'s Stages) -> Vec<&'s str> {
+        let mut names = vec![stage.loaded.as_str()];
+        names.extend(self.target.accept.then_some(stage.flawed.as_str()));
+        // An interrupted run may already have given the database its final name.
+        names.extend(self.target.resumes.then_some(stage.name.as_str()));
+        names
+    }
+
+    fn postgres_load(&self, file: &AttachedFile, stage: &Stages) -> Action {
+        let target = self.target;
+        let kib = file.bytes.div_ceil(1 << 10).to_string();
+        let jobs = target.jobs.map(|jobs| jobs.to_string()).unwrap_or_default();
+        // The subscriptions of a copy would name the slots of the original, and drop them when it is dropped.
+        let is_copy = flag(stage.name != stage.source);
+        let query = format!("SELECT least(count(*), 1) FROM {};\n", one_of(&self.loaded_as(stage)));
+        let check = Check::Prints { command: self.psql(COMMON).reads(query), text: "1".into() };
+        let title = format!("load {}", self.subject(stage));
+        let action = self.action(Task::Load(stage.source.clone()), title, &[Task::Begin], Vec::new());
+        self.creating(Action { check: Some(check), ..action }, |spaces| {
+            let pass = |pass: &str| {
+                let words =
+                    [pass, &stage.prefix, &stage.loading, &target.snapshot, &kib, &jobs, spaces, is_copy];
+                self.on_dump(file, &[MAKE_ROLES, DESCRIBE, DROP, LOAD], &words)
+            };
+            vec![pass("first"), pass("second")]
+        })
+    }
+
+    /// What is restored, for titles.
+    fn subject(&self, stage: &Stages) -> String {
+        match self.target.tables.as_slice() {
+            [] => format!("the database {}", stage.source),
+            [table] => format!("the table {table} of {}", stage.source),
+            tables => format!("the tables {} of {}", tables.join(", "), stage.source),
+        }
+    }
+
+    fn postgres_fill(&self, file: &AttachedFile) -> Action {
+        let (target, name) = (self.target, &file.subject);
+        let title = format!("load the database {name}");
+        let action = self.action(Task::Load(name.clone()), title, &[Task::Begin], Vec::new());
+        self.creating(action, |spaces| {
+            let clean = flag(target.replace || target.resumes);
+            let words = [name.as_str(), clean, flag(target.accept), spaces, &has_objects()];
+            vec![self.on_dump(file, &[MAKE_ROLES, DESCRIBE, FILL], &words)]
+        })
+    }
+
+    fn postgres_tables(&self, mode: &str, file: &AttachedFile, stage: &Stages, spaces: &str) -> CommandLine {
+        let target = self.target;
+        let creates = flag(target.rename.is_some());
+        let words = [mode, &stage.name, creates, flag(target.replace), flag(target.accept), spaces];
+        self.on_dump(file, &[TABLES], &words)
+    }
+
+    fn postgres_place(&self, file: &AttachedFile, stage: &Stages) -> Action {
+        let (task, needs) = (Task::Place(stage.source.clone()), [Task::Verify(stage.source.clone())]);
+        let flawed = if self.target.accept { stage.flawed.as_str() } else { "" };
+        let place = |other: &str| {
+            self.on_server(&[DROP, PLACE], &[&stage.name, &stage.loaded, flawed, &stage.old, other])
+        };
+        if !self.target.tables.is_empty() {
+            let title = format!("bring {} into {}", self.subject(stage), stage.name);
+            return self.creating(self.action(task, title, &needs, Vec::new()), |spaces| {
+                vec![self.postgres_tables("bring", file, stage, spaces), place("keep")]
+            });
+        }
+        let (other, more) = if self.target.replace {
+            ("replace", ", and drop the database that it replaces")
+        } else {
+            ("", "")
+        };
+        let title = format!("give the database {} its final name{more}", stage.name);
+        self.action(task, title, &needs, vec![place(other)])
+    }
+}
+
+/// A script's parameter that is empty for "no".
+fn flag(is_set: bool) -> &'static str {
+    if is_set { "1" } else { "" }
+}
+
+/// The first number in `15.4` or `pg_dump (PostgreSQL) 18.1`.
+fn major(version: Option<&str>) -> Option<u32> {
+    version?.split(|c: char| !c.is_ascii_digit()).find(|digits| !digits.is_empty())?.parse().ok()
+}
+
+/// A query that gives 1 if anything was made in the database. Lower object ids are the server's own.
+fn has_objects() -> String {
+    let made = ["class", "proc", "type", "namespace"]
+        .map(|catalog| format!("EXISTS (SELECT FROM pg_catalog.pg_{catalog} WHERE oid >= 16384)"));
+    format!("SELECT ({})::int;\n", made.join(" OR "))
+}
+
+/// The part of a query after `FROM` that selects the existing databases among `names`.
+fn one_of(names: &[&str]) -> String {
+    let names: Vec<String> = names.iter().map(|name| literal(name)).collect();
+    format!("pg_database WHERE datname IN ({})", names.join(", "))
+}

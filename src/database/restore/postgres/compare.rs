@@ -1,0 +1,118 @@
+//! The action that compares a loaded PostgreSQL database with its dump.
+//!
+//! The counts in the manifest come first, because they are quick and show what a dump lacks altogether. The
+//! loaded data are printed by `psql` and not by `pg_dump`, which refuses servers newer than itself.
+
+use crate::database::manifest::{Database, POSTGRES_TABLES};
+use crate::database::postgres::records;
+use crate::database::postgres::roles::literal;
+use crate::database::restore::postgres::major;
+use crate::database::restore::{Restore, Stages};
+use crate::repo::snapshot::attachment::AttachedFile;
+use crate::system::action::contents::Format;
+use crate::system::action::task::{DIFFERS, Task};
+use crate::system::action::{Action, CommandLine, Stdout};
+
+/// PostgreSQL before this version wrote floating-point numbers in another way than any later one can.
+const EXACT: u32 = 12;
+/// The SQLSTATE by which the counts report a difference.
+const OTHER_COUNTS: &str = "LB072";
+
+/// Sets `$place` to the first of three names that the server has.
+const FIND: &str = r#"
+place=$(first_of "$1" "$2" "$3") || exit 1
+[ -n "$place" ] || fail 1 "the server has no database $1"
+shift 3"#;
+
+/// Reports a load that was kept despite errors.
+const WAS_FLAWED: &str = r#"
+there=$(first_of "$1") || exit 1
+[ -z "$there" ] || fail "$FLAWED" "the load of $2 had errors""#;
+
+/// Runs the counts on standard input. `$1` is the SQLSTATE of a difference.
+const COUNT: &str = r#"
+PGCLIENTENCODING=UTF8
+said=$(sql "$place" -v VERBOSITY=verbose 2>&1) && exit 0
+case $said in
+  *"ERROR:  $1"*) status=$DIFFERS ;;
+  *'ERROR:  42P01'* | *'ERROR:  3F000'*) status=$TABLE_ABSENT ;;
+  *) status=1 ;;
+esac
+fail "$status" "$(printf '%s\n' "$said" | sed -e '/^LOCATION: /d' -e 's/^.*ERROR:  [0-9A-Z]*: //')""#;
+
+/// Prints the data in the dump, of all tables or of those that the arguments name.
+const DUMPED: &str = r#"
+[ $# -gt 0 ] || exec "${bin}pg_restore" --data-only --file=-
+keep_dump 0
+choose "$@"
+use "$(chosen 'own|needed')"
+whole_dump | "${bin}pg_restore" --data-only "--use-list=$LIST" --file=-"#;
+
+/// Runs the query `$1` in the encoding of the dump.
+const LOADED: &str = r#"
+PGCLIENTENCODING=$("${bin}pg_restore" --use-list=/dev/null --file=- | sed -n "s/^SET client_encoding = '\(.*\)';\$/\1/p")
+[ -n "$PGCLIENTENCODING" ] || fail 1 'the dump does not say what its encoding is'
+printf 'BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY;\n%s' "$1" | sql "$place""#;
+
+impl Restore<'_> {
+    /// Compares the database of `file`, which has no `stage` if it is loaded in place.
+    pub(super) fn postgres_compare(&self, file: &AttachedFile, stage: Option<&Stages>) -> Action {
+        let name = &file.subject;
+        let mut places = stage.map_or_else(|| vec![name.as_str()], |stage| self.loaded_as(stage));
+        places.resize(3, "");
+        let mut commands = Vec::new();
+        if let Some(stage) = stage.filter(|_| self.target.accept) {
+            commands.push(self.on_server(&[WAS_FLAWED], &[&stage.flawed, name]));
+        }
+        if let Some(database) = self.expectations(name) {
+            let mut database = database.clone();
+            if stage.is_none() {
+                // This database was loaded in place, so it may contain additional tables.
+                database.expect.remove(POSTGRES_TABLES);
+            }
+            let counts = counts(&database, self.manifest.is_some_and(|manifest| manifest.counts_in_order));
+            let words = [places.as_slice(), &[OTHER_COUNTS]].concat();
+            commands.push(self.on_server(&[FIND, COUNT], &words).reads(counts));
+        }
+        if major(self.attachment.version.as_deref()).is_none_or(|major| major >= EXACT) {
+            let dumped = self.on_dump(file, &[DUMPED], &[]);
+            commands.push(CommandLine { stdout: Stdout::Dumped(Format::Postgres), ..dumped });
+            for again in [false, true] {
+                let query = records::contents_query(again, true);
+                let loaded =
+                    self.on_dump(file, &[FIND, LOADED], &[places.as_slice(), &[query.as_str()]].concat());
+                commands.push(CommandLine { stdout: Stdout::Loaded(Format::Postgres), ..loaded });
+            }
+        }
+        let subject = stage.map_or_else(|| format!("the database {name}"), |stage| self.subject(stage));
+        let title = format!("compare {subject} with its dump");
+        self.action(Task::Verify(name.clone()), title, &[Task::Load(name.clone())], commands)
+    }
+}
+
+/// SQL that fails, listing all differences, if the data does not match the dump's recorded results.
+/// Without `in_order`, the recorded row counts may match the tables in any order.
+fn counts(database: &Database, in_order: bool) -> String {
+    // The restored database's own `statement_timeout` may be too short.
+    let mut script = String::from(
+        "SET statement_timeout = 0;\nDO $lifeboat$ DECLARE found text; differing text := ''; \
+         unmet text[]; spare text[]; BEGIN\n",
+    );
+    for (query, text) in &database.expect {
+        // A mismatch is an error unless another table offers the expected count in `spare`.
+        let offer = if in_order || query == POSTGRES_TABLES { "" } else { "spare := spare || found; " };
+        script.push_str(&format!(
+            "EXECUTE {query} INTO found; IF found IS DISTINCT FROM {text} THEN differing := differing || \
+             format(E'\\nexpected %s, found %s: %s', {text}, found, {query}); \
+             unmet := unmet || {text}::text; {offer}END IF;\n",
+            query = literal(query),
+            text = literal(text)
+        ));
+    }
+    script.push_str(&format!(
+        "IF EXISTS (SELECT unnest(unmet) EXCEPT ALL SELECT unnest(spare)) THEN \
+         RAISE EXCEPTION '{DIFFERS}%', differing USING ERRCODE = '{OTHER_COUNTS}'; END IF;\n",
+    ));
+    script.push_str("END $lifeboat$;\n");
+    script
+}

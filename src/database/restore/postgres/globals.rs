@@ -1,0 +1,68 @@
+//! The actions for what belongs to a whole PostgreSQL server: roles and tablespaces.
+
+use crate::database::postgres::roles::KEPT;
+use crate::database::restore::postgres::{COMMON, MAKE_ROLES};
+use crate::database::restore::{Restore, WITHOUT_SPACES};
+use crate::repo::snapshot::attachment::AttachedFile;
+use crate::system::action::task::Task;
+use crate::system::action::{Action, CommandLine};
+
+const ROLES: &str = include_str!("roles.sh");
+
+/// Runs the roles file on standard input. Fails and prints the warnings if existing roles differ. The file
+/// is stored, and its warnings have nothing but `$1` to be known by.
+const KEPT_ROLES: &str = r#"
+said=$(grep -v '^GRANT .* GRANTED BY .*;$' | sql postgres -v ON_ERROR_STOP=0 2>&1 > /dev/null)
+case $said in *"$1"*) fail 1 "$(printf '%s\n' "$said" | sed 's/^\(psql:.* \)\{0,1\}WARNING:  //')" ;; esac"#;
+
+/// Creates missing tablespace directories, owned by `$1`, where permitted. Errors are ignored, because the
+/// server reports any problem with the directories.
+const DIRECTORIES: &str = r#"
+sed -n "s/^SELECT 'CREATE TABLESPACE .* LOCATION ''\(\/.*\)'';' WHERE NOT EXISTS .*/\1/p" |
+while IFS= read -r place; do
+  [ -e "$place" ] || { mkdir -p -- "$place" && chmod 700 "$place" && chown "$1" "$place"; }
+done 2> /dev/null
+exit 0"#;
+
+/// Creates tablespaces with their owners, and adds `$1` to an error.
+const TABLESPACES: &str = r#"
+text=$(cat) || exit 1
+printf '%s\n' "$text" | make_roles
+printf '%s\n' "$text" | sql postgres || fail 1 "$1""#;
+
+impl Restore<'_> {
+    fn reading(&self, file: &AttachedFile, command: CommandLine) -> CommandLine {
+        CommandLine { stdin: self.entry(&file.path), ..command }
+    }
+
+    /// Creates the roles and tablespaces that the server lacks.
+    pub(super) fn postgres_globals(&self) -> Vec<Action> {
+        let roles = self.files("globals").next().map(|file| {
+            // A copy or a table must not bring back the logins and memberships that its server has given up.
+            let own = self.attachment.details.get("system_identifier").filter(|_| self.is_beside());
+            let command = self.reading(file, self.on_server(&[ROLES], &[own.map_or("", String::as_str)]));
+            let title = "create the roles that the server lacks";
+            self.action(Task::Roles, title.into(), &[Task::Begin], vec![command])
+        });
+        let spaces = self.files("tablespaces").next().filter(|_| !self.target.is_ours).map(|file| {
+            let mut commands = Vec::new();
+            if self.target.host.is_none() {
+                let account = self.target.run_as.as_deref().unwrap_or(COMMON);
+                commands.push(self.reading(file, self.target.script(DIRECTORIES, &[account])));
+            }
+            commands.push(self.reading(file, self.on_server(&[MAKE_ROLES, TABLESPACES], &[WITHOUT_SPACES])));
+            let title = "create the tablespaces that the server lacks";
+            let after = roles.iter().map(|roles| roles.id.clone()).collect();
+            Action { after, ..self.action(Task::Tablespaces, title.into(), &[Task::Begin], commands) }
+        });
+        roles.into_iter().chain(spaces).collect()
+    }
+
+    /// Fails if existing roles differ from the dump. A rehearsal's server has no roles of its own.
+    pub(super) fn postgres_kept(&self) -> Option<Action> {
+        let file = self.files("globals").next().filter(|_| !self.target.is_ours && !self.is_beside())?;
+        let command = self.reading(file, self.on_server(&[KEPT_ROLES], &[KEPT]));
+        let title = "give existing roles the rights and settings of the dump";
+        Some(self.action(Task::RolesKept, title.into(), &[Task::Roles], vec![command]))
+    }
+}

@@ -1,0 +1,187 @@
+//! SQLite: the copy is written under a temporary name, examined, and renamed. Single tables are copied from
+//! there in one transaction, which the database's other users need not be stopped for.
+
+use std::path::Path;
+
+use crate::database::restore::files::beside;
+use crate::database::restore::{Restore, RestoreError, wrong};
+use crate::database::sqlite::{COPY, EXAMINE};
+use crate::system::action::task::STATUSES;
+use crate::system::action::{Action, CommandLine};
+
+/// Fails if the destination is a directory, or if a program has open a file that `$3` says is replaced, since
+/// it would keep writing to a deleted file. Also removes stale temporary files.
+const BEGIN_SQLITE: &str = r#"
+part=$1 file=$2 replaces=$3
+if [ -d "$file" ]; then
+  echo "$file is a directory: name the file in it" >&2
+  exit 1
+fi
+if [ -e "$file" ] && [ -n "$replaces" ]; then
+  open=$(find -L /proc/[0-9]*/fd -maxdepth 1 -samefile "$file" 2> /dev/null)
+  for one in $open; do
+    # `find` itself had it open.
+    [ "$one" -ef "$file" ] || continue
+    one=${one#/proc/}
+    echo "$file is open in process ${one%%/*}: stop that process, and try again" >&2
+    exit 1
+  done
+fi
+mkdir -p -- "$(dirname -- "$file")"
+rm -f -- "$part" "$part-journal" "$part-wal" "$part-shm""#;
+
+/// Writes an exact copy, which stays private until its owner and mode are set.
+const WRITE_SQLITE: &str = r#"umask 077; cat > "$1""#;
+
+/// Moves a SQLite file into place, with the old file's owner and mode, or else those recorded in the dump.
+/// First the old log is checkpointed into the old file, so that an interruption loses nothing. Then the log
+/// is removed, because it would otherwise be applied to the new file.
+const PLACE_SQLITE: &str = r#"
+set -e
+part=$1 file=$2 owner=$3 mode=$4 sqlite=$5
+if [ -e "$file" ]; then
+  chown --reference="$file" "$part"
+  chmod --reference="$file" "$part"
+  "$sqlite" -batch -init /dev/null "$file" 'PRAGMA wal_checkpoint(TRUNCATE)' > /dev/null 2>&1 || :
+elif [ -n "$mode" ]; then
+  chown "$owner" "$part" 2> /dev/null || echo "$file belongs to $(id -un) now, not to $owner" >&2
+  chmod "$mode" "$part"
+fi
+sync -- "$part"
+rm -f -- "$file-wal" "$file-shm" "$file-journal"
+mv -fT -- "$part" "$file"
+sync -- "$(dirname -- "$file")""#;
+
+/// Fails if the examination `$@` finds anything. It cannot run without the application's own functions,
+/// collations and tokenizers, and versions of SQLite differ in which of them it needs.
+const EXAMINE_SQLITE: &str = r#"
+found=$("$@" 2>&1)
+case $?:$found in
+  0:ok | *'no such '* | *'unknown function'* | *tokenizer* | *'vtable constructor'*) exit 0 ;;
+  12[67]:*) status=127 ;;
+  *) status=$FLAWED ;;
+esac
+printf '%s\n' "the copy is not sound: $found" >&2
+exit "$status""#;
+
+/// Copies tables from `$1` into `$2` by the statements that the query `$6` returns, unless the query `$7`
+/// finds them there. If there is no `$2` yet, they replace `$1`, and `PLACE_SQLITE` follows.
+const TABLES_SQLITE: &str = r#"
+part=$1 file=$2 sqlite=$5
+ask() { "$sqlite" -batch -bail -init /dev/null -cmd '.timeout 60000' "$@"; }
+fail() { rm -f -- "$part" "$part.new" "$part-wal" "$part-shm"; exit "$1"; }
+umask 077
+rm -f -- "$part.new"
+if [ -e "$file" ]; then into=$file; else into=$part.new; fi
+there=$(ask "$into" "$7") || fail 1
+[ -z "$there" ] || { printf '%s\n' "these tables already exist:" "$there" >&2; fail "$EXISTS"; }
+statements=$(ask "$part" "$6") || fail 1
+case $statements in '!'*) printf '%s\n' "${statements%%;*}" | cut -c 2- >&2; fail 1 ;; esac
+printf '%s\n' "$statements" | ask "$into" > /dev/null || fail 1
+[ "$into" != "$file" ] || fail 0
+mv -f -- "$into" "$part"
+"#;
+
+impl Restore<'_> {
+    pub(super) fn sqlite(&self) -> Result<Vec<Action>, RestoreError> {
+        let target = self.target;
+        // Older snapshots have SQL text.
+        let copy = self.files(COPY).next();
+        let file = copy.map_or_else(|| self.file("dump"), |file| Ok(&file.path))?;
+        let (path, is_whole) = (&self.sqlite_path()?, target.tables.is_empty());
+        let part = beside(path);
+        let sqlite = |more: &[&str]| {
+            let words = ["-batch", "-bail", "-init", "/dev/null", part.as_str()];
+            target.command("sqlite3", words.into_iter().chain(more.iter().copied()))
+        };
+        let mut commands = if is_whole { self.unless_there(path) } else { Vec::new() };
+        let replaces = if is_whole { "replaces" } else { "" };
+        commands.push(self.as_owner(target.script(BEGIN_SQLITE, &[&part, path, replaces])));
+        let mut load = match copy {
+            Some(_) => self.as_owner(target.script(WRITE_SQLITE, &[&part])),
+            None => sqlite(&[]),
+        };
+        load.stdin = self.entry(file);
+        commands.push(load);
+        let name = self.attachment.files.first().map_or("", |file| file.subject.as_str());
+        let expect = self.expectations(name).map(|one| &one.expect);
+        if copy.is_none() || expect.is_some_and(|expect| expect.contains_key(EXAMINE)) {
+            let examine = sqlite(&[EXAMINE]);
+            let words: Vec<&str> = examine.argv.iter().map(String::as_str).collect();
+            let script = target.script(&[STATUSES, EXAMINE_SQLITE].concat(), &words);
+            commands.push(CommandLine { env: examine.env.clone(), ..self.as_owner(script) });
+        }
+        for (question, text) in expect.into_iter().flatten().filter(|(question, _)| *question != EXAMINE) {
+            commands.push(target.must_print(&sqlite(&[question]), text));
+        }
+        let detail = |name: &str| self.attachment.details.get(name).map_or("", String::as_str);
+        if is_whole && detail("journal_mode") == "wal" {
+            commands.push(target.must_print(&sqlite(&["PRAGMA journal_mode=wal"]), "wal"));
+        }
+        let program = sqlite(&[]).argv.remove(0);
+        let place: [&str; 5] = [&part, path, detail("owner"), detail("mode"), &program];
+        if is_whole {
+            commands.push(self.as_owner(target.script(PLACE_SQLITE, &place)));
+            return Ok(vec![self.place(path, format!("load the database {path}"), commands)]);
+        }
+        let (copying, looking) = self.sqlite_queries(&part);
+        let words = [&place[..], &[copying.as_str(), looking.as_str()]].concat();
+        commands
+            .push(self.as_owner(target.script(&[STATUSES, TABLES_SQLITE, PLACE_SQLITE].concat(), &words)));
+        Ok(vec![self.place(path, format!("copy {} into {path}", target.tables.join(", ")), commands)])
+    }
+
+    /// The file to restore to. A new name is that of a file beside the original.
+    fn sqlite_path(&self) -> Result<String, RestoreError> {
+        let Some(path) = self.target.path.as_deref() else {
+            return wrong("a SQLite database is restored to a file: say which with --to");
+        };
+        match self.target.rename.as_deref() {
+            None => Ok(path.to_owned()),
+            Some(name)
+                if name.contains('/') || self.attachment.details.get("path").is_none_or(|it| it != path) =>
+            {
+                wrong("--as names a file beside the original; for another place, use --to alone")
+            }
+            Some(name) => Ok(Path::new(path).with_file_name(name).to_string_lossy().into_owned()),
+        }
+    }
+
+    /// A query of the copy `part` for the statements that bring the chosen tables with their row ids,
+    /// counters, indexes and triggers; and a query of the destination for the tables that are in the way.
+    fn sqlite_queries(&self, part: &str) -> (String, String) {
+        let literal = |text: &str| format!("'{}'", text.replace('\'', "''"));
+        let names: Vec<String> =
+            self.target.tables.iter().map(|name| format!("({})", literal(name))).collect();
+        let wanted = format!("WITH wanted(name) AS (VALUES {})", names.join(", "));
+        let (attach, replace) = (literal(&format!("ATTACH {} AS dump", literal(part))), self.target.replace);
+        let copying = format!(
+            r#"{wanted}, chosen AS (SELECT name, sql, printf('"%w"', name) AS quoted FROM sqlite_master
+  WHERE type = 'table' AND rootpage > 0 AND name COLLATE NOCASE IN wanted)
+SELECT text || CASE WHEN text LIKE '%--%' AND rtrim(text) NOT LIKE '%' || char(10) THEN char(10) ELSE '' END
+  || ';' FROM (
+SELECT 0 AS step, '!the dump has no ordinary table ' || name AS text FROM wanted
+  WHERE name COLLATE NOCASE NOT IN (SELECT name FROM chosen)
+UNION ALL SELECT 1, printf('PRAGMA encoding = %Q; PRAGMA foreign_keys = OFF; ', encoding) ||
+  'PRAGMA ignore_check_constraints = ON; ' || {attach} || '; BEGIN IMMEDIATE' FROM pragma_encoding
+UNION ALL SELECT 2, 'DROP TABLE IF EXISTS main.' || quoted FROM chosen WHERE {replace}
+UNION ALL SELECT 3, sql FROM chosen
+UNION ALL SELECT 4, printf('INSERT INTO main.%s(%s) SELECT %s FROM dump.%s', quoted, list, list, quoted)
+  FROM (SELECT quoted, CASE WHEN EXISTS (SELECT 1 FROM pragma_index_info(c.name)) THEN '' ELSE '_rowid_,' END
+    || (SELECT group_concat(printf('"%w"', x.name)) FROM pragma_table_xinfo(c.name) x WHERE hidden = 0) AS list
+    FROM chosen c)
+UNION ALL SELECT 5, printf('DELETE FROM main.sqlite_sequence WHERE name = %Q; ', name) || printf(
+  'INSERT INTO main.sqlite_sequence SELECT * FROM dump.sqlite_sequence WHERE name = %Q', name) FROM chosen
+  WHERE sql LIKE '%AUTOINCREMENT%' AND EXISTS (SELECT 1 FROM sqlite_master WHERE name = 'sqlite_sequence')
+UNION ALL SELECT 6, sql FROM sqlite_master WHERE type IN ('index', 'trigger') AND sql IS NOT NULL
+  AND tbl_name COLLATE NOCASE IN wanted
+UNION ALL SELECT 7, 'ANALYZE main.' || quoted FROM chosen
+  WHERE EXISTS (SELECT 1 FROM sqlite_master WHERE name = 'sqlite_stat1')
+UNION ALL SELECT 8, 'COMMIT') ORDER BY step"#
+        );
+        let looking = format!(
+            "{wanted} SELECT name FROM sqlite_master WHERE name COLLATE NOCASE IN wanted AND NOT {replace}"
+        );
+        (copying, looking)
+    }
+}

@@ -1,0 +1,148 @@
+//! Finds the database servers that run on this machine, also in containers, and how to reach each.
+//!
+//! Servers are found by their processes. All of them change into their data directory, which tells them apart.
+
+use std::collections::HashSet;
+use std::fs;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use crate::database::spec::Server;
+use crate::repo::snapshot::engine::Engine;
+use crate::sys::command::Input;
+use crate::sys::meta::owners::{Owners, account};
+use crate::system::container::inside::{Found, Inside};
+
+const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+/// The flags of a listening socket in `/proc/net/unix`, and its state in `/proc/net/tcp`.
+const LISTENS: (&str, &str) = ("00010000", "0A");
+
+pub struct Running {
+    pub engine: Engine,
+    /// The data directory on this machine; `None` if it is only inside a container.
+    pub directory: Option<PathBuf>,
+    pub server: Server,
+}
+
+/// The servers that this process may look at, each once.
+pub fn servers() -> Vec<Running> {
+    let mut seen = HashSet::new();
+    let processes = fs::read_dir("/proc").into_iter().flatten().flatten().map(|entry| entry.path());
+    let found = processes.filter_map(|process| {
+        let engine = match fs::read_to_string(process.join("comm")).ok()?.trim_end() {
+            "postgres" | "postmaster" => Engine::Postgres,
+            "mariadbd" => Engine::Mariadb,
+            "mysqld" => Engine::Mysql,
+            "redis-server" | "valkey-server" => Engine::Redis,
+            _ => return None,
+        };
+        let directory = identity(&process.join("cwd"))?;
+        seen.insert((engine.name(), directory)).then(|| describe(engine, &process, directory))?
+    });
+    found.collect()
+}
+
+fn identity(path: &Path) -> Option<(u64, u64)> {
+    path.metadata().ok().map(|found| (found.dev(), found.ino()))
+}
+
+fn describe(engine: Engine, process: &Path, directory: (u64, u64)) -> Option<Running> {
+    let path = fs::read_link(process.join("cwd")).ok()?;
+    if let Some((inside, container)) = container_id(process).and_then(|id| Inside::find(&id, None).ok()) {
+        let directory = container.path_outside(&path);
+        let server = Server { container: Some(Found { inside, container }), ..Server::default() };
+        return Some(Running { engine, directory, server });
+    }
+    // Otherwise it runs in a mount namespace that we cannot enter.
+    identity(&path).filter(|found| *found == directory)?;
+    let mut server = Server::default();
+    let programs = fs::read_link(process.join("exe")).ok()?.parent()?.to_owned();
+    // Debian's PostgreSQL has wrappers in /usr/bin, which choose the version.
+    server.bin_dir =
+        (!programs.starts_with("/usr") || programs.starts_with("/usr/local")).then_some(programs);
+    if engine == Engine::Postgres {
+        // The fourth line has the port, the fifth the directory of the socket.
+        let text = fs::read_to_string(path.join("postmaster.pid")).ok()?;
+        let mut lines = text.lines().skip(3);
+        server.port = lines.next().and_then(|port| port.trim().parse().ok());
+        server.socket = lines.next().filter(|socket| !socket.is_empty()).map(|socket| path.join(socket));
+        server.host = server.socket.is_none().then(|| "localhost".to_owned());
+        let owner = Owners::new().user_name(process.metadata().ok()?.uid())?.to_string();
+        server.run_as = account(&owner).map(|found| (owner, found));
+    } else {
+        (server.socket, server.port) = listener(process);
+        server.host = server.port.map(|_| "127.0.0.1".to_owned());
+    }
+    Some(Running { engine, directory: Some(path), server })
+}
+
+/// The id that Docker and podman put into the name of a container's control group.
+fn container_id(process: &Path) -> Option<String> {
+    let groups = fs::read_to_string(process.join("cgroup")).ok()?;
+    let own = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
+    let is_id = |word: &&str| word.len() == 64 && !own.contains(word);
+    groups.split(|letter: char| !letter.is_ascii_hexdigit()).rfind(is_id).map(str::to_owned)
+}
+
+/// The socket on which `process` listens, or else its lowest port.
+fn listener(process: &Path) -> (Option<PathBuf>, Option<u16>) {
+    let files = fs::read_dir(process.join("fd")).into_iter().flatten().flatten();
+    let own: HashSet<PathBuf> = files.filter_map(|file| fs::read_link(file.path()).ok()).collect();
+    let is_own = |inode: &str| own.contains(Path::new(&format!("socket:[{inode}]")));
+    let table = |name: &str| fs::read_to_string(process.join("net").join(name)).unwrap_or_default();
+    let socket =
+        table("unix").lines().find_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
+            // MySQL's second socket speaks another protocol.
+            [_, _, _, flags, _, _, inode, path]
+                if flags == LISTENS.0 && is_own(inode) && !path.ends_with("mysqlx.sock") =>
+            {
+                Some(PathBuf::from(path))
+            }
+            _ => None,
+        });
+    let ports = table("tcp") + &table("tcp6");
+    let ports = ports.lines().filter_map(|line| match line.split_whitespace().collect::<Vec<_>>()[..] {
+        [_, address, _, state, _, _, _, _, _, inode, ..] if state == LISTENS.1 && is_own(inode) => {
+            u16::from_str_radix(address.rsplit(':').next()?, 16).ok()
+        }
+        _ => None,
+    });
+    let port = ports.min().filter(|_| socket.is_none());
+    (socket, port)
+}
+
+impl Running {
+    /// Finds a user whom the server lets in without a password of ours; returns whether there is one.
+    pub fn find_user(&mut self) -> bool {
+        self.answers() || {
+            // A cluster's first user need not be called like the account that runs it.
+            self.server.user = (self.engine == Engine::Postgres).then(|| "postgres".to_owned());
+            self.server.user.is_some() && self.answers()
+        }
+    }
+
+    fn answers(&self) -> bool {
+        let (clients, flags, question, answer): (&[&str], _, &[&str], _) = match self.engine {
+            Engine::Postgres => {
+                (&["psql"], ["-h", "-p"], &["-XwAt", "-d", "postgres", "-c", "SELECT 1"], "1")
+            }
+            Engine::Redis => (&["redis-cli", "valkey-cli"], ["-s", "-p"], &["PING"], "PONG"),
+            _ => (&["mariadb", "mysql"], ["-S", "-P"], &["-NBe", "SELECT 1"], "1"),
+        };
+        let server = &self.server;
+        let socket = server.socket.iter().map(|socket| (flags[0], socket.to_string_lossy().into_owned()));
+        let host = server.host.iter().map(|host| ("-h", host.clone()));
+        let place = socket.chain(host).chain(server.port.map(|port| (flags[1], port.to_string())));
+        let place = place.chain(server.user.clone().map(|user| ("-U", user)));
+        let words = place.flat_map(|(flag, value)| [flag.to_owned(), value]);
+        let words: Vec<String> = words.chain(question.iter().map(|word| (*word).to_owned())).collect();
+        clients.iter().any(|client| {
+            let asked = server
+                .placed(server.invocation(client, &words))
+                .within(ANSWER_LIMIT)
+                .run(Input::Nothing, None);
+            asked.is_ok_and(|finished| finished.text().trim() == answer)
+        })
+    }
+}

@@ -1,0 +1,206 @@
+//! SQLite: an exact copy of the file, made by the backup interface of the `sqlite3` program.
+//!
+//! The SQL that `.dump` writes is not exact: it truncates strings at the first NUL byte, loses very small
+//! numbers, and cannot be loaded without the application's own functions and collations. The copy has the
+//! same pages as the file, so it deduplicates well and keeps row ids and all settings.
+//!
+//! The copy occupies space in a temporary directory until it is stored. In return, writers wait only for the
+//! local copy, not for compression and upload, and in WAL mode they do not wait at all. The integrity check
+//! runs on the copy, so it blocks nobody.
+
+use std::collections::BTreeMap;
+use std::ffi::OsString;
+use std::fs;
+use std::os::unix::ffi::OsStrExt as _;
+use std::os::unix::fs::MetadataExt as _;
+use std::path::Path;
+
+use crate::database::caveats;
+use crate::database::client::{Source, fault, file};
+use crate::database::manifest::{Database, Manifest};
+use crate::database::spec::file_name;
+use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::tree::sqlite::{LOGS, torn_of};
+use crate::sys::meta::owners::Owners;
+use crate::sys::space::free;
+use crate::text::{escape, format};
+
+/// The role of an exact copy. Older snapshots have SQL text instead, with the role `dump`.
+pub const COPY: &str = "copy";
+/// Finds all damage that SQLite can recognise.
+pub const EXAMINE: &str = "PRAGMA integrity_check";
+/// Separates the integrity check's results from the database copy in the script's output.
+const MARK: &str = "--lifeboat-copy-follows--";
+
+/// Uses the program `$1` to copy the database `$2` into the directory `$3`, and runs the query `$4` on the
+/// copy. Prints the query's results, a marker, and then the copy. Also removes the leftovers of killed runs.
+///
+/// If the query cannot run at all, it runs for each table, so that one table does not hide damage in others.
+///
+/// A single read transaction covers the whole copy; otherwise every write would restart it.
+const SCRIPT: &str = r#"
+set -e
+sqlite=$1 uri=$2 above=$3 query=$4 mark=$5
+for old in "$above"/lifeboat-sqlite.*; do
+  if [ -O "$old" ] && ! kill -0 "${old##*.}" 2> /dev/null; then rm -rf -- "$old"; fi
+done
+dir=$above/lifeboat-sqlite.$$
+mkdir -m 0700 -- "$dir"
+trap 'cd /; rm -rf -- "$dir"' EXIT
+trap 'exit 1' HUP INT TERM
+cd -- "$dir"
+"$sqlite" -batch -bail -init /dev/null "$uri" > /dev/null <<END
+.timeout 60000
+BEGIN;
+PRAGMA schema_version;
+.backup main copy
+COMMIT;
+END
+ask() { "$sqlite" -batch -init /dev/null copy "$@"; }
+each="SELECT printf('$query(%Q);', name) FROM sqlite_master WHERE type = 'table' AND rootpage > 0"
+[ -z "$query" ] || ask "$query" 2>&1 || { ask "$each" | ask 2>&1 | grep -vx ok; } || :
+echo "$mark"
+exec 3< copy
+cd /
+rm -rf -- "$dir"
+trap - EXIT
+exec cat <&3"#;
+
+impl Source {
+    pub(super) fn dump_sqlite(
+        &self,
+        into: &mut Attachment,
+        sink: &mut dyn Sink,
+    ) -> Result<(), ContributeError> {
+        let (server, path) = (&self.spec.server, &self.spec.path);
+        let version = self.version_of("sqlite3")?;
+        into.tool = Some(format!("sqlite3 {}", version.split_whitespace().next().unwrap_or_default()));
+        let shown = path.display().to_string();
+        let about = fs::metadata(path).map_err(fault(&shown))?;
+        let owners = Owners::new();
+        let user = owners.user_name(about.uid()).unwrap_or_else(|| about.uid().to_string().into());
+        let group = owners.group_name(about.gid()).unwrap_or_else(|| about.gid().to_string().into());
+        into.details.insert("owner".into(), format!("{user}:{group}"));
+        into.details.insert("mode".into(), format!("{:o}", about.mode() & 0o777));
+        self.expect_room(about.len())?;
+        if let Ok(real) = fs::read_link(path) {
+            let what = "its path is a symbolic link, and is restored as a regular file (name the real file)";
+            caveats::record(into, sink, what, &[format!("{shown} -> {}", real.display())]);
+        }
+
+        let program = server.invocation("sqlite3", [""]).program;
+        let query = if self.spec.verify { EXAMINE } else { "" };
+        let words = ["-c", SCRIPT, "sh"].map(OsString::from).into_iter();
+        let words = words.chain([program, uri(path), self.spec.scratch.clone().into()]);
+        let words = words.chain([query, MARK].map(OsString::from));
+        let mut dialogue = self.listen(server.invocation("/bin/sh", words))?;
+        let mut findings = Vec::new();
+        loop {
+            match dialogue.line().map_err(fault(&shown))? {
+                line if line == MARK => break,
+                // Skip the indented lines with which newer versions point to an error in the query.
+                line if line.starts_with(' ') => {}
+                line => findings.push(line),
+            }
+        }
+        let stem = path.file_name().map(|name| name.to_string_lossy().into_owned()).unwrap_or_default();
+        let name = file_name(&stem);
+        sink.put(file(&name, COPY, &stem), &mut dialogue).map_err(fault(&shown))?;
+        let is_sound = findings == ["ok"];
+        if !is_sound && !findings.is_empty() {
+            let text = format!("{shown}: {EXAMINE} says: {}", findings.join("; "));
+            if !findings.iter().all(|line| is_about_contents(line)) {
+                return Err(ContributeError(format!("the database is damaged: {text}")));
+            }
+            sink.warn(&format!("database {}: {text}", self.spec.name));
+        }
+        let mut manifest = Manifest::of(into);
+        manifest.restore.push(format!("{name} is the database itself: copy it to its place"));
+        let expect = is_sound.then(|| (EXAMINE.to_owned(), "ok".to_owned()));
+        let expect = BTreeMap::from_iter(expect);
+        manifest.databases.push(Database { name: stem, file: name, expect, ..Database::default() });
+        manifest.put(sink)
+    }
+
+    /// Fails early if the temporary directory has no space for the copy.
+    fn expect_room(&self, bytes: u64) -> Result<(), ContributeError> {
+        let above = &self.spec.scratch;
+        let room = free(above).map_err(|error| ContributeError(format!("{error}: {}", error.source)))?.bytes;
+        if room > bytes {
+            return Ok(());
+        }
+        Err(ContributeError(format!(
+            "copying it takes {}, and {} has {}: name a directory with more room in TMPDIR",
+            format::size(bytes),
+            above.display(),
+            format::size(room)
+        )))
+    }
+}
+
+/// True for findings that do not indicate corruption: constraint violations, and checks that need the
+/// application's own functions, collations, tokenizers or modules.
+fn is_about_contents(finding: &str) -> bool {
+    let is_of_application = [
+        "no such collation sequence",
+        "unknown function",
+        "no such function",
+        "no such tokenizer",
+        "unknown tokenizer",
+        "no such module",
+        "error in tokenizer constructor",
+        "vtable constructor failed",
+    ];
+    finding.starts_with("CHECK constraint failed")
+        || ["NULL value in ", "TEXT value in ", "NUMERIC value in "]
+            .iter()
+            .any(|start| finding.starts_with(start))
+        || is_of_application.iter().any(|mark| finding.contains(mark))
+}
+
+/// Patterns for the files that `snapshot` has torn, and whose place a SQLite dump takes.
+pub fn torn_files(snapshot: &Snapshot) -> Vec<String> {
+    let dumps = snapshot.attachments.iter().filter(|dump| dump.fault.is_none());
+    // A restore leaves out the logs of a database that it leaves out, so they must not be expected.
+    let with_logs = |path: String| LOGS.map(|(end, _)| format!("{path}{end}")).into_iter().chain([path]);
+    dumps.flat_map(torn_of).flat_map(with_logs).map(|path| escape::glob(&path)).collect()
+}
+
+/// Converts `path` to a URI that never creates the file. `-readonly` is not used, because it cannot read an
+/// idle WAL database (the log would have to be created) or a database whose last writer crashed.
+fn uri(path: &Path) -> OsString {
+    let mut uri = String::from("file:");
+    for byte in path.as_os_str().as_bytes() {
+        match byte {
+            b'/' | b'.' | b'_' | b'-' => uri.push(char::from(*byte)),
+            byte if byte.is_ascii_alphanumeric() => uri.push(char::from(*byte)),
+            byte => uri.push_str(&format!("%{byte:02X}")),
+        }
+    }
+    uri.push_str("?mode=rw");
+    uri.into()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_path_becomes_a_uri_that_makes_no_file() {
+        assert_eq!(uri(Path::new("/srv/a b?c.db")), "file:/srv/a%20b%3Fc.db?mode=rw");
+    }
+
+    #[test]
+    fn damage_is_told_from_contents_that_break_a_rule() {
+        let harmless =
+            ["CHECK constraint failed in t", "Error: in prepare, unknown function: f()", "NULL value in t.a"];
+        assert!(harmless.iter().all(|line| is_about_contents(line)));
+        let damage = [
+            "*** in database main ***",
+            "row 3 missing from index i",
+            "Error: database disk image is malformed",
+        ];
+        assert!(damage.iter().all(|line| !is_about_contents(line)));
+    }
+}

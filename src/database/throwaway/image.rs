@@ -1,0 +1,94 @@
+//! A temporary server in a container, from the image in which the dump was taken.
+//!
+//! It has the very version and extensions of the original, which this machine may lack. The container has no
+//! network, and its data lie below the sandbox's root like any other temporary server's. Nothing is pulled: the
+//! snapshot names the image, and its author must not choose what a drill downloads.
+
+use crate::base::hex;
+use crate::database::throwaway::{GIVE_UP, MYSQL, POSTGRES_NEW, POSTGRES_START, Throwaway};
+use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::snapshot::engine::Engine;
+use crate::system::action::{Action, Check, CommandLine};
+use crate::system::container::Runtime;
+use crate::system::container::inside::Inside;
+
+/// Starts an idle container, after removing those of killed runs. It ends by itself after a week.
+const RUN: &str = r#"
+set -eu
+runtime=$1 name=$2 image=$3 base=$4
+for id in $("$runtime" ps -aq --filter label=lifeboat.sandbox); do
+  its=$("$runtime" inspect --format '{{index .Config.Labels "lifeboat.sandbox"}}' "$id") || continue
+  { [ -d "$its" ] && [ "$its" != "$base" ]; } || "$runtime" rm -fv "$id" > /dev/null || :
+done
+mkdir -p -- "$base"
+"$runtime" run -d --rm --pull=never --name "$name" --label "lifeboat.sandbox=$base" --network none \
+  --security-opt no-new-privileges --stop-timeout 0 --no-healthcheck --user 0 -v "$base:/lifeboat:Z" \
+  --entrypoint sleep "$image" 604800 > /dev/null
+"$runtime" exec "$name" sh -c 'mkdir -p /lifeboat/data "$1" && chown "$2:" /lifeboat /lifeboat/data "$1"' sh "$5" "$6"
+"#;
+
+/// What `PREPARE` defines, for a script that runs as the server's account already.
+const PREPARE_INSIDE: &str = r#"
+set -eu
+base=$1 dir=$2 account=$3 port=$5
+PATH="${4:+$4:}$PATH"
+group=$(id -g) data=$base/data log=$dir/log
+as() { "$@"; }
+setsid() { "$@"; }
+clear() { rm -rf -- "$data"/* "$data"/.[!.]*; }
+"#;
+
+/// An image on this machine.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Image {
+    runtime: Runtime,
+    name: String,
+}
+
+impl Image {
+    /// The image of `dump`'s container, by its id or else by its name, if this machine has it.
+    pub fn of(dump: &Attachment) -> Option<Self> {
+        let mut names = ["image_id", "image"].into_iter().filter_map(|fact| dump.details.get(fact));
+        names.find_map(|name| {
+            let runtime = name.starts_with(char::is_alphanumeric).then(|| Runtime::with_image(name))??;
+            Some(Self { runtime, name: name.clone() })
+        })
+    }
+}
+
+impl Throwaway {
+    /// The container in which the server runs, if it has one.
+    pub fn container(&self) -> Option<Inside> {
+        self.image.as_ref().map(|image| self.inside(image))
+    }
+
+    fn inside(&self, image: &Image) -> Inside {
+        let name = format!("lifeboat-{}", hex::encode(&blake3::hash(self.base().as_bytes()).as_bytes()[..8]));
+        Inside { runtime: image.runtime, name, account: Some(self.account.clone()) }
+    }
+
+    pub(super) fn start_in(&self, image: &Image) -> Action {
+        let inside = self.inside(image);
+        let (runtime, dir, port) = (image.runtime.program(), self.directory(), self.port.to_string());
+        let outside =
+            |words: &[&str]| CommandLine { unconfined: true, ..CommandLine::new(words.iter().copied()) };
+        let within = |command: CommandLine| CommandLine { container: Some(inside.clone()), ..command };
+        let script = match self.engine {
+            Engine::Postgres => [PREPARE_INSIDE, GIVE_UP, POSTGRES_NEW, POSTGRES_START].concat(),
+            _ => [PREPARE_INSIDE, GIVE_UP, MYSQL].concat(),
+        };
+        let bin = self.bin_dir.as_deref().unwrap_or_default();
+        let run =
+            ["sh", "-c", RUN, "sh", runtime, &inside.name, &image.name, &self.base(), &dir, &self.account];
+        let start =
+            ["sh", "-c", &script, "sh", "/lifeboat", &dir, &self.account, bin, &port, self.engine.name()];
+        Action {
+            title: format!("start a temporary server for {} in a container of {}", self.name, image.name),
+            operation: vec![outside(&run), within(CommandLine::new(start))].into(),
+            check: Some(Check::Succeeds(within(self.asks()))),
+            release: vec![outside(&[runtime, "rm", "-fv", &inside.name])],
+            programs: None,
+            ..self.start()
+        }
+    }
+}

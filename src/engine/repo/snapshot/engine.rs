@@ -1,0 +1,70 @@
+//! The kinds of databases. A snapshot stores their names, so that it can hold one that this version does not know.
+
+use std::fmt;
+
+/// Kinds of databases, and ways to dump them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Engine {
+    /// PostgreSQL, each database by `pg_dump`.
+    Postgres,
+    /// PostgreSQL, the files of the whole cluster.
+    PostgresBase,
+    /// MySQL, by `mysqldump`.
+    Mysql,
+    /// MariaDB, by `mariadb-dump`.
+    Mariadb,
+    /// A SQLite file, by `sqlite3`.
+    Sqlite,
+    /// Redis or Valkey, by `redis-cli`.
+    Redis,
+    /// The output of any program.
+    Command,
+}
+
+impl fmt::Display for Engine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.write_str(self.name())
+    }
+}
+
+impl Engine {
+    pub fn name(self) -> &'static str {
+        match self {
+            Engine::Postgres => "postgres",
+            Engine::PostgresBase => "postgres-base",
+            Engine::Mysql => "mysql",
+            Engine::Mariadb => "mariadb",
+            Engine::Sqlite => "sqlite",
+            Engine::Redis => "redis",
+            Engine::Command => "command",
+        }
+    }
+
+    pub fn parse(name: &str) -> Option<Self> {
+        let all = [
+            Engine::Postgres,
+            Engine::PostgresBase,
+            Engine::Mysql,
+            Engine::Mariadb,
+            Engine::Sqlite,
+            Engine::Redis,
+            Engine::Command,
+        ];
+        all.into_iter().find(|engine| engine.name() == name)
+    }
+
+    /// True if a dump is loaded through a client into a server that has named databases.
+    pub fn has_server(self) -> bool {
+        matches!(self, Engine::Postgres | Engine::Mysql | Engine::Mariadb)
+    }
+
+    /// True if a dump is restored as one file.
+    pub fn is_file(self) -> bool {
+        matches!(self, Engine::Sqlite | Engine::Redis)
+    }
+
+    /// True if a dump is given to a program, and not written as files.
+    pub fn loads_by_client(self) -> bool {
+        self.has_server() || self == Engine::Command
+    }
+}
