@@ -1532,6 +1532,8 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_s
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l jobs -d 'The number of connections that load a PostgreSQL database [default: one for each CPU, at most 8]' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l at -d 'Recover a PostgreSQL cluster to a time, `latest`, a position in its log, or a restore point' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l timeline -d 'Follow this timeline, not the one that was in use at the target' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l map -d 'Put a tablespace, by its name or location, or pg_wal into DIR; may be given several times' -r
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l set -d 'A setting of PostgreSQL for the replay and the recovered cluster; may be given several times' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l run-as -d 'The account that the programs run as' -r
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l bin-dir -d 'The directory of the programs, if they are not in PATH' -r -F
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l password-file -d 'Read the database user\'s password from the first line of a file' -r -F
@@ -1555,6 +1557,8 @@ complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_s
 always\t'Always, also in files and pipes'
 never\t'Never'"
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l accept -d 'Put a database in place although its load had errors, or differs from the dump'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l delta -d 'With --replace: write only what differs into the cluster that is there, which is not kept'
+complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l standby -d 'Build a replica, which has all that was archived and then follows the primary'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l replace -d 'Replace existing data'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -l trusted -d 'Trust snapshots whose key has been removed from the repository'
 complete -c lifeboat -n "__fish_lifeboat_using_subcommand database; and __fish_seen_subcommand_from restore" -s n -l dry-run -d 'Show the commands without running them'

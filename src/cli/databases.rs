@@ -21,6 +21,9 @@ pub fn dumps(job: &JobSettings, context: &Context) -> Result<Vec<Dump>, Failure>
         match spec(settings, engine) {
             Ok(mut spec) => {
                 spec.scratch = context.environment.path("TMPDIR").unwrap_or(spec.scratch);
+                if spec.point_in_time.is_some() {
+                    spec.stores = context.repository(Some(job))?.urls().map(str::to_owned).collect();
+                }
                 Ok(Dump::Ready(Box::new(spec)))
             }
             Err(failure) if is_optional(settings) && failure.kind() != ErrorKind::Interrupted => {

@@ -7,7 +7,7 @@ use std::path::PathBuf;
 use clap::{ArgAction, Args, ValueEnum};
 
 use crate::base::time::Timestamp;
-use crate::cli::values::{parse_size, parse_time};
+use crate::cli::values::{parse_only_time, parse_size};
 use crate::text::escape::shell;
 use crate::text::format;
 
@@ -87,7 +87,7 @@ pub struct GlobalArgs {
     /// Show the repository as it was at this time, ignoring later deletions and changes
     ///
     /// For commands that read, on a bucket that keeps versions. The time is that of the store's own clock.
-    #[arg(long, global = true, value_name = "TIME", value_parser = parse_time)]
+    #[arg(long, global = true, value_name = "TIME", value_parser = parse_only_time)]
     pub as_of: Option<Timestamp>,
 
     /// Print one JSON document on standard output, and nothing else there

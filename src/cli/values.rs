@@ -43,12 +43,17 @@ pub fn parse_duration(text: &str) -> Result<Duration, String> {
 
 /// Parses a time. A day or a minute stands for its first instant.
 pub fn parse_time(text: &str) -> Result<Timestamp, String> {
+    moment::parse_loosely(text, SystemClock.now()).map(|moment| moment.first)
+}
+
+/// The same for a time to recover to, which must not be ambiguous.
+pub fn parse_only_time(text: &str) -> Result<Timestamp, String> {
     moment::parse(text, SystemClock.now()).map(|moment| moment.first)
 }
 
 /// The end of the day or minute that `text` names.
 pub fn parse_end(text: &str) -> Result<Timestamp, String> {
-    moment::parse(text, SystemClock.now()).map(|moment| moment.last)
+    moment::parse_loosely(text, SystemClock.now()).map(|moment| moment.last)
 }
 
 /// A host's name, limited to characters that are valid in object keys.

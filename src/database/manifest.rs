@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::database::client::{fault, file};
+use crate::database::cluster::layout::Layout;
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::system::action::contents::Contents;
 
@@ -40,6 +41,9 @@ pub struct Manifest {
     /// Commands that restore the dump using only the database's own tools, one per line.
     pub restore: Vec<String>,
     pub databases: Vec<Database>,
+    /// For a base backup: the places of its cluster.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub cluster: Option<Layout>,
     /// PostgreSQL only. False in older snapshots, whose row counts may be recorded against the wrong tables.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub counts_in_order: bool,

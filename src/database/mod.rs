@@ -1,6 +1,6 @@
 //! Floor 7: databases. It dumps them into a snapshot while they are in use, and loads them again.
 //!
-//! Each kind of database has a function that streams the output of the database's own program, uncompressed
+//! Base backups of PostgreSQL are files, with a recovery of their own: see [`cluster`]. Otherwise, each kind of database has a function that streams the output of the database's own program, uncompressed
 //! so that dumps deduplicate; only SQLite takes a temporary file. The guarantees of each are described at the
 //! top of its file. [`manifest`] is stored with a dump, and contains
 //! the data for checking a restored database; [`restore`] turns an attachment into actions.
@@ -10,10 +10,9 @@
 //!
 //! Passwords are read in `cli`, `backup` decides when dumps are taken, and higher floors execute the actions.
 
-pub mod archiver;
-pub mod base_backup;
 pub mod caveats;
 pub mod client;
+pub mod cluster;
 pub mod command;
 pub mod manifest;
 pub mod mysql;

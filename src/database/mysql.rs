@@ -204,10 +204,14 @@ impl Source {
         let general = || general.iter().map(String::as_str);
         let bare = ["--no-data", "--no-create-info", "--no-create-db", "--add-drop-trigger"].into_iter();
         let bare = bare.chain(["--routines", "--triggers", "--events"]).chain(general());
-        let programs = self.listen(self.dumping(dump, bare.chain([schema.name.as_str()])))?;
+        // Read to its end first: it could wait behind a statement that waits for the dump of the views.
+        let (what, mut programs) =
+            (format!("views, routines, triggers and events of {}", schema.name), Vec::new());
+        let mut output = self.listen(self.dumping(dump, bare.chain([schema.name.as_str()])))?;
+        output.read_to_end(&mut programs).map_err(fault(&what))?;
         let about = file(format!("{}.programs.sql", file_name(&schema.name)), "programs", &schema.name);
         let head = [schema.character_set.as_str(), schema.properties.as_str(), defaults].concat();
-        let mut text = head.as_bytes().chain(programs);
+        let mut text = head.as_bytes().chain(programs.as_slice());
         // Views come last, because they may call functions.
         let put = if schema.views.is_empty() {
             sink.put(about, &mut text)
@@ -217,7 +221,7 @@ impl Source {
             let views = self.listen(self.dumping(dump, words))?;
             sink.put(about, &mut text.chain(views))
         };
-        put.map(drop).map_err(fault(format!("views, routines, triggers and events of {}", schema.name)))
+        put.map(drop).map_err(fault(what))
     }
 
     pub(super) fn dump_mysql(

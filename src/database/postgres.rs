@@ -16,7 +16,9 @@
 //! Nothing is converted to another encoding, because not every byte survives the way there and back.
 
 pub mod records;
+mod rights;
 pub mod roles;
+pub mod session;
 
 use std::io::Read as _;
 
@@ -26,10 +28,11 @@ use crate::database::client::{Source, fault, file};
 use crate::database::manifest::{Database, Manifest};
 use crate::database::postgres::records::Caveats;
 use crate::database::postgres::roles::Globals;
+use crate::database::postgres::session::Session;
 use crate::database::spec::{Server, file_name};
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
+use crate::repo::wal::name::Lsn;
 use crate::sys::command::Invocation;
-use crate::sys::dialogue::Dialogue;
 
 /// Maximum number of databases with a snapshot open at once; each needs a connection.
 const DATABASES_MAX: usize = 64;
@@ -38,7 +41,8 @@ const RAW: &str = "SQL_ASCII";
 /// A transaction sits idle while other databases are dumped. Not every version knows each of these limits.
 const NO_LIMITS: &str = "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('statement_timeout', \
     'lock_timeout', 'transaction_timeout', 'idle_session_timeout', 'idle_in_transaction_session_timeout')";
-const MARK: &str = "--lifeboat-end-of-answer--";
+/// How often a dump begins anew because tables were emptied just then.
+const BEGINNINGS_MAX: usize = 8;
 
 #[derive(Debug, Deserialize)]
 struct Cluster {
@@ -69,7 +73,14 @@ struct Moment {
 impl Source {
     fn session(&self, database: &str) -> Result<Session, ContributeError> {
         let dialogue = self.start(psql(&self.spec.server, database).variable("PGCLIENTENCODING", RAW))?;
-        Ok(Session { dialogue, database: database.to_owned() })
+        Ok(Session::new(dialogue, database))
+    }
+
+    /// A session that may sit idle for as long as a backup takes.
+    pub(super) fn held_session(&self, database: &str) -> Result<Session, ContributeError> {
+        let mut session = self.session(database)?;
+        session.ask(NO_LIMITS).map_err(|error| self.with_hint(error))?;
+        Ok(session)
     }
 
     fn cluster(&self) -> Result<Cluster, ContributeError> {
@@ -156,8 +167,7 @@ impl Source {
 
     /// Opens a transaction in `database`, and exports its snapshot.
     fn moment(&self, database: &str) -> Result<Moment, ContributeError> {
-        let mut session = self.session(database)?;
-        session.ask(NO_LIMITS)?;
+        let mut session = self.held_session(database)?;
         let encoding = session.ask("SHOW server_encoding")?;
         session.ask("BEGIN ISOLATION LEVEL REPEATABLE READ READ ONLY")?;
         let snapshot = session.ask("SELECT pg_export_snapshot()")?;
@@ -168,25 +178,53 @@ impl Source {
         Ok(Moment { database: database.to_owned(), session, encoding, snapshot, position })
     }
 
-    fn dump_database(&self, moment: &mut Moment, sink: &mut dyn Sink) -> Result<Database, ContributeError> {
-        let name = &moment.database;
-        let mut database = Database { name: name.clone(), ..Database::default() };
-        database.file = format!("{}.dump", file_name(name));
+    fn pg_dump(&self, moment: &Moment) -> Invocation {
         let mut arguments: Vec<String> =
             ["--format=custom", "--compress=0", "--no-password"].map(String::from).into();
         arguments.push(format!("--snapshot={}", moment.snapshot));
         arguments.push(format!("--encoding={}", moment.encoding));
         arguments.extend(connection(&self.spec.server));
         arguments.extend(self.spec.server.options.iter().cloned());
-        arguments.push(format!("--dbname={}", conninfo(name)));
-        let invocation = self.invocation("pg_dump", arguments);
-        let stored = file(&database.file, "dump", name);
-        let dump = || self.stream(invocation, stored, sink).map(drop);
-        if self.spec.verify && records::is_whole(&self.spec.server.options) {
-            records::beside(&mut moment.session, &mut database, dump)?;
-        } else {
-            dump()?;
+        arguments.push(format!("--dbname={}", conninfo(&moment.database)));
+        self.invocation("pg_dump", arguments)
+    }
+
+    /// A snapshot does not protect from TRUNCATE. If one has come before `pg_dump` had its locks, the dump would
+    /// have an empty table, so it begins again at a new `moment`.
+    fn dump_database(&self, moment: &mut Moment, sink: &mut dyn Sink) -> Result<Database, ContributeError> {
+        let (name, whose) = (moment.database.clone(), &self.spec.name);
+        let file_name = format!("{}.dump", file_name(&name));
+        let mut database = Database { name: name.clone(), file: file_name, ..Database::default() };
+        let (is_whole, mut beginnings) = (records::is_whole(&self.spec.server.options), 1);
+        let (output, first, is_locked, emptied) = loop {
+            // It writes nothing until it has all its locks.
+            let (mut output, mut first) = (self.listen(self.pg_dump(moment))?, [0]);
+            let begun = output.read_exact(&mut first);
+            let is_locked =
+                begun.is_ok() && self.spec.verify && is_whole && records::lock(&mut moment.session)?;
+            let emptied = records::rewritten(&mut moment.session)?;
+            if emptied.is_empty() || beginnings == BEGINNINGS_MAX {
+                begun.map_err(fault(&name))?;
+                break (output, first, is_locked, emptied);
+            }
+            drop(output);
+            moment.session.ask("ROLLBACK")?;
+            (*moment, beginnings) = (self.moment(&name)?, beginnings + 1);
+        };
+        if !emptied.is_empty() {
+            let text = format!(
+                "database {whose}: each time the dump of {name} began, tables were truncated, rewritten or renamed; these \
+                 may be empty in it: {}",
+                emptied.join(", ")
+            );
+            // The options may leave them out anyway.
+            if is_whole { sink.lack(&text) } else { sink.warn(&text) }
+        } else if self.spec.verify && is_whole && !is_locked {
+            sink.warn(&format!("database {whose}: a statement was waiting for a table of {name}, so no checksums are recorded"));
         }
+        let stored = file(&database.file, "dump", &name);
+        let dump = || sink.put(stored, &mut first.as_slice().chain(output)).map(drop).map_err(fault(&name));
+        if is_locked { records::beside(&mut moment.session, &mut database, dump) } else { dump() }?;
         Ok(database)
     }
 
@@ -255,9 +293,10 @@ impl Source {
                 moments.push(self.moment(name)?);
             }
             for moment in &mut moments {
+                let dumped = self.dump_database(moment, sink);
+                databases.push(dumped.map_err(|error| self.with_rights(&moment.database, error))?);
                 into.details.insert(format!("lsn {}", moment.database), moment.position.clone());
                 positions.push(moment.position.clone());
-                databases.push(self.dump_database(moment, sink)?);
                 caveats.look(&mut moment.session, &self.spec.server.options)?;
                 moment.session.ask("COMMIT")?;
             }
@@ -266,6 +305,7 @@ impl Source {
             }
         }
         caveats.record(into, sink);
+        positions.sort_by_key(|position| position.parse::<Lsn>().ok());
         into.position = match (positions.first(), positions.last()) {
             (Some(first), Some(last)) if first != last => Some(format!("{first} to {last}")),
             (first, _) => first.cloned(),
@@ -342,32 +382,6 @@ pub fn psql(server: &Server, database: &str) -> Invocation {
 /// Wraps `database` in a connection string, because a bare name containing `=` would be misparsed.
 pub fn conninfo(database: &str) -> String {
     format!("dbname='{}'", database.replace('\\', "\\\\").replace('\'', "\\'"))
-}
-
-/// A connection that is kept open.
-struct Session {
-    dialogue: Dialogue,
-    database: String,
-}
-
-impl Session {
-    /// The result of `query`, line by line.
-    fn ask(&mut self, query: &str) -> Result<String, ContributeError> {
-        let failed = fault(format!("database {:?}", self.database));
-        self.dialogue.say(&format!("{query};\n\\echo {MARK}\n")).map_err(&failed)?;
-        let mut answer = Vec::new();
-        loop {
-            match self.dialogue.line().map_err(&failed)? {
-                line if line == MARK => return Ok(answer.join("\n")),
-                line => answer.push(line),
-            }
-        }
-    }
-
-    fn close(self) -> Result<(), ContributeError> {
-        let failed = fault(format!("database {:?}", self.database));
-        self.dialogue.finish().map_err(failed)
-    }
 }
 
 #[cfg(test)]

@@ -9,7 +9,7 @@ mod cluster;
 mod files;
 mod mysql;
 mod postgres;
-mod recover;
+
 mod redis;
 mod request;
 mod sqlite;
@@ -17,6 +17,7 @@ mod sqlite;
 use std::path::Path;
 
 use crate::base::hex;
+use crate::database::cluster::PLACE;
 use crate::database::manifest::{Database, Manifest};
 use crate::repo::snapshot::attachment::{AttachedFile, Attachment};
 use crate::repo::snapshot::engine::Engine;
@@ -24,7 +25,7 @@ use crate::system::action::task::{DumpTask, Task};
 use crate::system::action::{Action, Check, CommandLine, Operation, Stage, Stdin};
 use crate::system::container::inside::Inside;
 
-pub use crate::database::restore::recover::Recovery;
+pub use crate::database::restore::cluster::ClusterRequest;
 
 /// The longest name to which a temporary suffix can be added: servers allow 63 bytes.
 const STAGED_MAX_BYTES: usize = 44;
@@ -69,8 +70,7 @@ pub struct Target {
     pub snapshot: String,
     /// True if the server was started for this run, so that the addresses in the attachment do not apply.
     pub is_ours: bool,
-    /// For a base backup: replay the archived log on it.
-    pub recovery: Option<Recovery>,
+    pub cluster: ClusterRequest,
     /// The container in which the programs run.
     pub container: Option<Inside>,
     /// The root directory for the commands; the machine's own if `None`.
@@ -102,7 +102,7 @@ pub fn actions(
     if !target.databases.is_empty() && !engine.has_server() && engine != Engine::Redis {
         return wrong(format!("a dump of {name} is restored whole: leave out the names of databases"));
     }
-    if target.container.is_some() && !engine.loads_by_client() {
+    if target.container.is_some() && !engine.loads_by_client() && !target.is_ours {
         return wrong(format!(
             "a dump of {name} is restored as files: name their place on this machine with --to"
         ));
@@ -168,7 +168,10 @@ impl Target {
                 (recorded("host"), recorded("socket"), recorded("port"));
         }
         target.user = target.user.or_else(|| recorded("user"));
-        target.run_as = target.run_as.or_else(|| recorded("run_as"));
+        // A cluster belongs to the owner of its files, whoever has made the backup.
+        let is_owner =
+            engine != Engine::PostgresBase || !attachment.files.iter().any(|file| file.role == PLACE);
+        target.run_as = target.run_as.or_else(|| recorded("run_as").filter(|_| is_owner));
         target.credentials_file = target.credentials_file.or_else(|| recorded("credentials_file"));
         target.bin_dir = target
             .bin_dir

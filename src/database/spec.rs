@@ -20,6 +20,8 @@ pub struct DatabaseSpec {
     pub time_limit: Option<Duration>,
     /// For a base backup: how far back recoveries to a point in time shall reach.
     pub point_in_time: Option<Duration>,
+    /// The addresses of the job's repository and its replicas, which must all get the log.
+    pub stores: Vec<String>,
     pub server: Server,
     /// The databases to dump; if empty, all except the system databases.
     pub databases: Vec<String>,
@@ -68,6 +70,7 @@ impl DatabaseSpec {
             necessity: Necessity::Required,
             time_limit: None,
             point_in_time: None,
+            stores: Vec::new(),
             server: Server::default(),
             databases: Vec::new(),
             exclude: Vec::new(),

@@ -151,6 +151,8 @@ fn is_about_contents(finding: &str) -> bool {
         "no such module",
         "error in tokenizer constructor",
         "vtable constructor failed",
+        // All that version 3.53 says of a missing tokenizer. Damage has another code, and each table is checked alone.
+        "SQL logic error",
     ];
     finding.starts_with("CHECK constraint failed")
         || ["NULL value in ", "TEXT value in ", "NUMERIC value in "]

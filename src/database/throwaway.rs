@@ -16,7 +16,7 @@ use crate::database::restore::Target;
 use crate::database::throwaway::image::Image;
 use crate::repo::snapshot::engine::Engine;
 use crate::system::action::task::{DumpTask, Task};
-use crate::system::action::{Action, Check, CommandLine, Operation, Stage};
+use crate::system::action::{Action, Check, CommandLine, Stage};
 
 /// The directory for the servers of a run, below the root.
 const DATA: &str = ".lifeboat-databases";
@@ -211,10 +211,7 @@ impl Throwaway {
             return actions;
         }
         let mut actions = loading;
-        if let Some(Action { operation: Operation::Run { commands }, .. }) = actions.first_mut() {
-            // After an interruption, everything is unpacked again.
-            commands.insert(0, CommandLine::new(["rm", "-rf", "--", &format!("{}/data", self.base())]));
-        }
+
         start.needs = actions.iter().map(|action| action.id.clone()).collect();
         actions.push(start);
         actions

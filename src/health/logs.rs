@@ -19,8 +19,8 @@ use crate::repo::open::Repository;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::wal::base::{Span, has_window};
 use crate::repo::wal::error::WalError;
+use crate::repo::wal::local::waiting;
 use crate::repo::wal::log::Log;
-use crate::repo::wal::push::{marked, waiting};
 use crate::repo::wal::window;
 use crate::sys::clock::SystemClock;
 use crate::sys::error::SysError;
@@ -96,9 +96,11 @@ impl LogHealth {
     pub fn goal(&self, job: &JobHealth, here: &str) -> Goal {
         let limit = job.objectives.log_lag.unwrap_or(LAG_DEFAULT).as_secs();
         let (name, lag) = (&self.name, self.lag_seconds.unwrap_or(0));
-        let (text, command) = if self.is_broken && lag <= limit {
-            let gaps = self.gaps.join(", ");
-            let text = format!("the log of {name} lacks {gaps}, and nothing after that can be recovered");
+        let (text, command) = if let Some(fault) = self.archiver_fault.as_ref().filter(|_| !self.is_broken) {
+            (format!("{name}: {fault}"), "lifeboat wal setup --apply".to_owned())
+        } else if self.is_broken && lag <= limit {
+            let flaw = self.flaw.clone().unwrap_or_else(|| format!("lacks {}", self.gaps.join(", ")));
+            let text = format!("the log of {name} {flaw}, and nothing after that can be recovered");
             (text, if job.is_remote { remote_command(job) } else { backup_command(&job.job) })
         } else {
             let count = format::counted(self.waiting.unwrap_or(0), "segment waits", "segments wait");
@@ -111,7 +113,7 @@ impl LogHealth {
             kind: KIND.into(),
             name: job.title(),
             host: here.to_owned(),
-            is_missed: self.is_broken || lag > limit,
+            is_missed: self.is_broken || lag > limit || self.archiver_fault.is_some(),
             due: None,
             text,
             command,
@@ -121,11 +123,18 @@ impl LogHealth {
         }
     }
 
-    /// A gap that a newer base backup leads past. It leaves the window with time.
+    /// Two timelines in use; or a gap that a newer base backup leads past, which leaves the window with time.
     pub fn problem(&self, job: &JobHealth) -> Option<Problem> {
-        let first = self.gaps.first().filter(|_| !self.is_broken)?;
-        let text =
-            format!("the log of {} lacks {first}: some earlier moments cannot be recovered", self.name);
+        let (name, own) = (&self.name, self.timeline);
+        let text = match (self.rival_timeline, self.gaps.first().filter(|_| !self.is_broken)) {
+            (Some(other), _) => format!(
+                "the log of {name} has the timelines {own} and {other}, and a recovery would ask which is meant; \
+                 a backup of the server in use settles that"
+            ),
+            (None, first) => {
+                format!("the log of {name} lacks {}: some earlier moments cannot be recovered", first?)
+            }
+        };
         let problem = Problem::new(&job.title(), text, "lifeboat wal list".into()).of_kind(Kind::LogArchive);
         Some(Problem { host: job.is_remote.then(|| job.host.clone()), ..problem })
     }
@@ -176,9 +185,9 @@ pub fn look(mut note: Note, repository: &Repository, state: &Path) -> Result<(),
     let (Some(newest), now) = (note.bases.last().copied(), SystemClock.now()) else { return Ok(()) };
     note.bases.retain(|base| base.system == newest.system);
     // Read before the listing: whatever the server counts as archived must be there, and at once.
-    let marks = |dir: &Path| marked(dir, newest.system, (newest.timeline, newest.end), &[".done"]);
-    let archived = note.directory.as_deref().map(marks).unwrap_or_default();
-    let log = Log::load(repository, newest.system)?.with_lines_of(&note.bases);
+    let archived = Log::marks(note.directory.as_deref(), &newest);
+    let log = Log::load(repository, newest.system)?.judged(repository)?.with_lines_of(&note.bases);
+    let log = log.with_marks(archived.clone());
     let mut reach = window::reach(&log, &note.bases, now);
     reach.gaps.retain(|(gap, _)| gap.is_settled(now));
     let needed = window::needed(&log, &note.bases, now);
@@ -186,6 +195,8 @@ pub fn look(mut note: Note, repository: &Repository, state: &Path) -> Result<(),
     note.health = LogHealth {
         asked: now,
         timeline: reach.timeline,
+        rival_timeline: reach.rival,
+        flaw: reach.gaps.iter().find(|(_, is_passed)| !is_passed).map(|(gap, _)| gap.describe()),
         from: reach.from,
         until: reach.until,
         is_broken: reach.gaps.iter().any(|(_, is_passed)| !is_passed),

@@ -150,6 +150,12 @@ pub struct LogHealth {
     pub gaps: Vec<String>,
     /// True if a gap lies after the newest base backup, so that the present cannot be recovered.
     pub is_broken: bool,
+    /// What is wrong at the first such gap, in words that follow "the log".
+    pub flaw: Option<String>,
+    /// Another timeline that may be the one in use, so that a recovery to `latest` has to ask.
+    pub rival_timeline: Option<u32>,
+    /// Why a store of the job does not get the log; `None` unless the server is on this machine.
+    pub archiver_fault: Option<String>,
     /// The finished segments that the server has yet to archive, and the age of the oldest; `None` unless the
     /// server is on this machine.
     pub waiting: Option<u64>,

@@ -381,7 +381,11 @@ impl Step {
     /// The snapshot files that this step's commands read.
     pub fn entries(&self) -> Vec<&str> {
         let Work::Action(action) = &self.work else { return Vec::new() };
-        let Operation::Run { commands } = &action.operation else { return Vec::new() };
+        let commands = match &action.operation {
+            Operation::Run { commands } => commands,
+            Operation::Recover(recovery) => return recovery.entries.iter().map(String::as_str).collect(),
+            _ => return Vec::new(),
+        };
         let read = commands.iter().filter_map(|command| match &command.stdin {
             Stdin::Entry(path) => Some(path.as_str()),
             _ => None,

@@ -259,6 +259,7 @@ fn action_lines(action: &Action, snapshot: &str) -> Vec<String> {
         Operation::Run { commands } => {
             lines.extend(commands.iter().map(|command| format!("$ {}", command.display_with(snapshot))))
         }
+        Operation::Recover(recovery) => lines.extend(recovery.outline()),
         Operation::Attach(target) => lines.push(match &target.place {
             Place::Device(identity) => format!("find the disk {identity}"),
             Place::Image { path } => format!("$ losetup --find --show --partscan -- {path}"),

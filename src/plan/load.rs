@@ -14,18 +14,22 @@ use crate::base::secret::SecretText;
 use crate::browse::path::SnapPath;
 use crate::browse::pipe::with_contents;
 use crate::browse::reading::Reading;
+use crate::database::cluster::recover::{Recovered, RecoveryError, Supply, recover};
 use crate::database::restore::replaces_unasked;
 use crate::plan::error::StepError;
 use crate::plan::safeguards::Safeguards;
 use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
 use crate::repo::snapshot::engine::Engine;
 use crate::repo::wal::authors;
 use crate::repo::wal::stream::with_stream;
+use crate::restore::guard::Guards;
 use crate::sys::child::Ending;
 use crate::sys::command::{Cut, Finished, Input, Invocation, Reader};
 use crate::sys::error::SysError;
 use crate::sys::meta::owners::account;
 use crate::system::action::contents::{Comparison, Contents, Format};
+use crate::system::action::recovery::Recovery;
 use crate::system::action::task::Cause;
 use crate::system::action::{Action, CommandLine, Operation, Stdin, Stdout};
 use crate::text::escape::shell;
@@ -73,6 +77,8 @@ pub enum Loaded {
     Before,
     /// Now, with these errors, which the action accepts.
     Flawed(String),
+    /// Now, for a base backup.
+    Recovered(Box<Recovered>),
 }
 
 /// The account, environment and namespaces in which a database's programs run.
@@ -130,8 +136,10 @@ impl<'a> Loader<'a> {
         if self.is_done(action, surroundings)? {
             return Ok(Loaded::Before);
         }
-        let Operation::Run { commands } = &action.operation else {
-            return Err(LoadError::failed("a step that loads a database must be a command".into()));
+        let commands = match &action.operation {
+            Operation::Run { commands } => commands,
+            Operation::Recover(recovery) => return self.recover(recovery, surroundings),
+            _ => return Err(LoadError::failed("a step that loads a database must be a command".into())),
         };
         let (mut accepted, mut comparison) = (Vec::new(), None::<Comparison>);
         let mut settle = |result: Result<(), LoadError>| match result {
@@ -162,6 +170,31 @@ impl<'a> Loader<'a> {
             settle(comparison.finish().map_err(|(cause, why)| LoadError::failed(why).because(Some(cause))))?;
         }
         Ok(if accepted.is_empty() { Loaded::Now } else { Loaded::Flawed(accepted.join("\n")) })
+    }
+
+    fn recover(&self, recovery: &Recovery, surroundings: &dyn Surroundings) -> Result<Loaded, LoadError> {
+        let Self { reading, snapshot, safeguards, .. } = *self;
+        let is_it = |dump: &&Attachment| dump.kind == KIND_DATABASE && dump.name == recovery.dump;
+        let dump = snapshot.attachments.iter().find(is_it);
+        let dump =
+            dump.ok_or_else(|| LoadError::usage(format!("the snapshot has no dump {:?}", recovery.dump)))?;
+        let trust = safeguards.trust(reading.repository, snapshot);
+        let prepare = |command: &CommandLine| {
+            surroundings.prepare(command).map_err(|LoadError { kind, why, cause }| RecoveryError {
+                kind,
+                why,
+                cause,
+            })
+        };
+        let guards = Guards { protected: &safeguards.protected, trust, typed_excludes: &[] };
+        let trusts_removed_keys = safeguards.trusts_removed_keys;
+        match recover(
+            recovery,
+            &Supply { reading, snapshot, dump, guards, trusts_removed_keys, prepare: &prepare },
+        ) {
+            Ok(recovered) => Ok(Loaded::Recovered(Box::new(recovered))),
+            Err(RecoveryError { kind, why, cause }) => Err(LoadError { kind, why, cause }),
+        }
     }
 
     /// The checksums of the data that `command` prints.

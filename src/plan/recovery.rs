@@ -1,16 +1,27 @@
 //! Settles a recovery to a point in time before anything is restored: the base backup, and where to stop.
 
+use std::thread;
+use std::time::Duration;
+
 use crate::base::monitor::Event;
+use crate::base::time::Clock as _;
 use crate::browse::reading::Reading;
 use crate::plan::safeguards::Safeguards;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::snapshot::choose::SnapshotList;
 use crate::repo::wal::authors::Reader;
 use crate::repo::wal::base::{Base, spans};
 use crate::repo::wal::error::WalError;
+use crate::repo::wal::latest;
 use crate::repo::wal::locate::{Search, Stop};
 use crate::repo::wal::log::Log;
 use crate::repo::wal::target::Target;
+use crate::repo::wal::target::exact;
+use crate::sys::clock::SystemClock;
+
+/// How often, and how long, a recovery waits for a segment that may be on its way.
+const WAITS: (u32, Duration) = (3, Duration::from_secs(2));
 
 /// What to recover to.
 #[derive(Clone, Debug)]
@@ -31,6 +42,50 @@ pub fn base_of<'a>(snapshot: &'a Snapshot, dump: &'a Attachment) -> Result<Base<
     })
 }
 
+/// The base backups in `all` that were made of the same database before `named`, oldest first.
+pub fn earlier<'a>(all: &'a SnapshotList, named: &Base<'_>) -> Vec<Base<'a>> {
+    let mut bases = Base::all(&all.snapshots);
+    bases.retain(|base| {
+        let is_kin = base.snapshot.host == named.snapshot.host
+            || base.system == named.system && base.circle == named.circle;
+        is_kin && base.attachment.name == named.attachment.name && base.finished < named.finished
+    });
+    bases
+}
+
+/// Fails if the cluster that the database was before `named` has gone on after that one, as when an upgrade was
+/// taken back. `earlier` are its other base backups.
+pub fn expect_newest_cluster(
+    reading: &Reading<'_>,
+    earlier: &[Base<'_>],
+    named: &Base<'_>,
+) -> Result<(), WalError> {
+    let is_before = |base: &&Base<'_>| base.system != named.system && base.snapshot.job == named.snapshot.job;
+    let Some(other) = earlier.iter().rfind(is_before) else { return Ok(()) };
+    let last_of = |base: &Base<'_>| {
+        let log = Log::load(reading.repository.repository(), base.system)?;
+        Ok::<_, WalError>(
+            latest::newest(&log, &[])
+                .and_then(|line| log.last_commit(line))
+                .unwrap_or_default()
+                .max(base.finished),
+        )
+    };
+    let (theirs, own) = (last_of(other)?, last_of(named)?);
+    if theirs <= own {
+        return Ok(());
+    }
+    Err(WalError::Unclear(format!(
+        "{} has been two clusters: that of snapshot {} has transactions until {}, and that of the newer snapshot {} \
+         only until {}; name one of them by its id",
+        named.attachment.name,
+        other.snapshot.id.short(),
+        exact(theirs),
+        named.snapshot.id.short(),
+        exact(own)
+    )))
+}
+
 /// Chooses among `bases`, which are of one cluster and given oldest first, and checks the chain from there.
 pub fn settle<'a>(
     reading: &Reading<'_>,
@@ -41,10 +96,10 @@ pub fn settle<'a>(
     let newest = bases.last().ok_or_else(|| WalError::NoBase("there is no base backup".into()))?;
     let repository = reading.repository.repository();
     let (log, reader) = repository.client().beside(
-        || Log::load(repository, newest.system),
+        || load(reading, bases, newest),
         || Reader::open(repository, Some(newest.snapshot), safeguards.trusts_removed_keys),
     );
-    let (log, reader) = (log?.with_lines_of(&spans(bases)), reader?);
+    let (log, reader) = (log?, reader?);
     for (key, what) in &log.damaged {
         reading.monitor.event(Event::Warning(&format!("{key} is passed over: {what}")));
     }
@@ -57,5 +112,24 @@ pub fn settle<'a>(
             base.attachment.name
         )));
     }
+    stop.remarks.iter().for_each(|remark| reading.monitor.event(Event::Warning(remark)));
     Ok((base, stop))
+}
+
+/// The log of `bases`. Segments are stored side by side, so a fresh gap gets a moment to close.
+fn load(reading: &Reading<'_>, bases: &[Base<'_>], newest: &Base<'_>) -> Result<Log, WalError> {
+    let (repository, mut waits) = (reading.repository.repository(), 0);
+    loop {
+        let marks = Log::marks(newest.directory(), newest);
+        let log = Log::load(repository, newest.system)?.with_lines_of(&spans(bases)).with_marks(marks);
+        let mut gaps =
+            log.lines.iter().flat_map(|line| log.gaps(line, newest.end.segment_before(log.size_bits)));
+        if waits == WAITS.0 || reading.interrupt.is_set() || gaps.all(|gap| gap.is_settled(SystemClock.now()))
+        {
+            drop(gaps);
+            return log.judged(repository);
+        }
+        thread::sleep(WAITS.1);
+        waits += 1;
+    }
 }

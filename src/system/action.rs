@@ -15,6 +15,7 @@
 
 pub mod contents;
 mod disks;
+pub mod recovery;
 pub mod task;
 pub mod through;
 
@@ -28,6 +29,7 @@ use crate::sys::child::Ending;
 use crate::sys::command::Finished;
 use crate::sys::quote;
 use crate::system::action::contents::{Contents, Format};
+use crate::system::action::recovery::Recovery;
 use crate::system::action::task::{DumpTask, Task};
 use crate::system::action::through::Through;
 use crate::system::container::inside::Inside;
@@ -195,6 +197,8 @@ pub enum Stage {
 pub enum Operation {
     /// Runs commands one after another, and stops at the first that fails.
     Run { commands: Vec<CommandLine> },
+    /// Restores a base backup of PostgreSQL.
+    Recover(Box<Recovery>),
     /// Finds the target disk by its identity, or creates the image if necessary and attaches it to a loop
     /// device. Then registers the partitions with the kernel (`partx --update`, because not every kernel
     /// reads tables itself) and binds the disk's name. Releasing the action detaches whatever it attached.
@@ -270,7 +274,7 @@ pub enum Stdin {
     Secret(String),
     /// A file of the plan's snapshot, such as a dump.
     Entry(String),
-    /// A part of the archived log of PostgreSQL; see `repo::wal::stream`.
+    /// A part of the archived log of PostgreSQL, in plans of earlier releases; see `repo::wal::stream`.
     Log(Stretch),
 }
 

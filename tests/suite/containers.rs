@@ -94,6 +94,59 @@ fn a_compose_project_is_backed_up_drilled_lost_and_recovered() {
         ends 0 $LB database restore latest maria --replace
         contents | diff before -
     "#;
+    play(script);
+}
+
+#[test]
+fn a_cluster_in_a_container_is_recovered_to_a_point_in_time() {
+    if !rustix::process::geteuid().is_root() {
+        return skip("containers need root");
+    }
+    if !are_there(&["podman", "runc", "pg_ctlcluster", "mariadbd"]) {
+        return;
+    }
+    let script = r#"
+        printf '[[job.j.database]]\nname = "db"\nengine = "postgres"\ncontainer = "db"\npoint_in_time = "1d"\n' > lifeboat.toml
+        ask() { pg -d postgres -c "$1"; }
+        wait_for() { tries=0; until "$@" > /dev/null 2>&1; do tries=$((tries + 1)); [ $tries -lt 300 ]; sleep 0.2; done; }
+        start() {
+            podman run -d --name db -e POSTGRES_USER=clerk -v rows:/var/lib/postgresql/data -v $PWD/cold:/cold "$@" \
+                localhost/databases sh /entry/postgres
+            wait_for ask 'SELECT 1'
+        }
+        install -d -o postgres cold
+        start
+        ends 2 $LB wal setup --apply; grep 'make the container anew' out
+        podman rm -f -t 5 db; start -v $PWD/repo:/backups
+        ends 1 $LB wal setup --apply; sh -c "$(sed -n 's/.*write the repository: //p' out)"
+        ends 13 $LB wal setup --apply
+        podman restart -t 1 db; wait_for ask 'SELECT 1'
+        ends 0 $LB wal setup
+        ends 0 $LB backup j
+        ask "CREATE TABLESPACE cold LOCATION '/cold'"
+        ask 'CREATE TABLE t TABLESPACE cold AS SELECT 1 AS n'
+        moment=$(ask 'SELECT clock_timestamp()')
+        ask 'INSERT INTO t VALUES (2)'
+        ends 0 $LB wal setup
+        ends 0 $LB drill
+
+        ends 0 $LB database restore db --at "$moment" --to copy
+        copy=$(sh -c "$(sed -n 's/^start it with: //p' out)")
+        wait_for podman exec $copy psql -U clerk postgres -c ''
+        test "$(podman exec $copy psql -XAtq -U clerk postgres -c 'TABLE t')" = 1
+
+        ends 1 $LB database restore db --at "$moment" --replace; grep 'a server is running' out
+        podman stop -t 1 db
+        ends 0 $LB database restore db --at "$moment" --replace
+        sh -c "$(sed -n 's/^start it with: //p' out)"; wait_for ask 'SELECT 1'
+        test "$(ask 'TABLE t')" = 1
+        ends 0 $LB backup j
+    "#;
+    play(script);
+}
+
+/// Runs `script` after `PROJECT`.
+fn play(script: &str) {
     let world = World::new();
     let program = world.command(&[]);
     let mut shell = Command::new("sh");

@@ -237,7 +237,7 @@ fn a_bad_part_of_a_servers_dump_holds_back_no_other() {
 }
 
 #[test]
-fn a_cluster_with_further_tablespaces_is_refused_as_a_base_backup_and_dumped_all_the_same() {
+fn a_cluster_with_further_tablespaces_is_refused_as_a_tar_and_saved_in_the_other_ways() {
     if !are_there(PG_PROGRAMS) {
         return;
     }
@@ -249,11 +249,13 @@ fn a_cluster_with_further_tablespaces_is_refused_as_a_base_backup_and_dumped_all
     pg_ask(&dir, "postgres", "CREATE TABLE t(x int) TABLESPACE fast; INSERT INTO t VALUES (7)");
     let bin = find("pg_dump").unwrap().parent().unwrap().to_owned();
     let reach = format!("engine = 'postgres'\nsocket = {dir:?}\nuser = 'postgres'\nbin_dir = {bin:?}\n");
-    configure(&world, &format!("{reach}method = 'base'"));
+    configure(&world, &format!("{reach}method = 'base'\noptions = ['--max-rate=1000M']"));
     let refused = run(&world, &["backup", "db"]);
     assert_eq!(refused.status, Some(1), "{refused:?}");
-    assert!(refused.stderr.contains("has 1 further tablespace"), "{refused:?}");
-    assert!(refused.stderr.contains("method = \"dump\""), "what to do instead: {refused:?}");
+    assert!(refused.stderr.contains("cannot stream the tablespace fast"), "{refused:?}");
+    assert!(refused.stderr.contains("leave out `options`"), "what to do instead: {refused:?}");
+    configure(&world, &format!("{reach}method = 'base'"));
+    back_up(&world);
     configure(&world, &reach);
     back_up(&world);
 }
@@ -403,7 +405,7 @@ fn a_mariadb_user_who_may_not_see_or_load_everything_is_told_how_to() {
     assert_whole();
 
     // The guide's statement is enough for everything, users among it.
-    let guide = include_str!("../../docs/databases.md");
+    let guide = include_str!("../../docs/mysql.md");
     let grant = guide.lines().find(|line| line.starts_with("    GRANT ")).unwrap();
     ask(&format!("REVOKE ALL PRIVILEGES, GRANT OPTION FROM backup@localhost; {grant}"));
     configure(&world, &keys);

@@ -160,20 +160,21 @@ fn a_base_backup_needs_room_and_is_repeated_over_its_own_leftovers_only() {
     let server = pg_new(&world.path("one"));
     configure(
         &world,
-        &format!("engine = 'postgres'\nmethod = 'base'\nsocket = {:?}\nuser = 'postgres'", server.dir),
+        &format!(
+            "engine = 'postgres'\nmethod = 'base'\nsocket = {:?}\nuser = 'postgres'\noptions = ['--max-rate=1000M']",
+            server.dir
+        ),
     );
     assert_eq!(run(&world, &["backup", "db"]).status, Some(0));
-    // Each of the two programs fails once, after it has done its work.
+    // `options` make the backup a tar. The program for it fails once, after it has done its work.
     let script = r#"set -x; mkdir new bin; mount -t tmpfs -o size=4m none new
         load="$1 database restore latest main --to new"
         $load 2> told && exit 1; grep 'no room in .*/new' told; [ -z "$(ls -A new)" ]
         mount -o remount,size=200m new
-        for program in tar mv; do
-            printf '#!/bin/sh\n/bin/%s "$@"; exit 1' $program > bin/$program; chmod +x bin/$program
-            PATH=$PWD/bin:$PATH $load && exit 1; [ ! -e new/PG_VERSION ]; rm bin/$program
-        done
-        [ -d new/base ]; touch new/mine; $load && exit 1; rm new/mine
-        $load; [ ! -e new/.lifeboat-restore ]
+        printf '#!/bin/sh\n/bin/tar "$@"; exit 1' > bin/tar; chmod +x bin/tar
+        PATH=$PWD/bin:$PATH $load && exit 1; [ ! -e new/PG_VERSION ]
+        touch new/mine; $load && exit 1; rm new/mine
+        $load; [ ! -e new/pgsql_tmp.lifeboat-restore ]
         $load && exit 1; ls new/PG_VERSION new/global/pg_control"#;
     crate::restoring::in_namespace(&world, script);
 }

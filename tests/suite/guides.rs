@@ -79,6 +79,7 @@ fn every_setting_that_a_guide_names_exists() {
     const FOREIGN: &[&str] = &[
         "pg_",
         "archive_",
+        "wal_level",
         "restore_command",
         "default_transaction_",
         "lc_",

@@ -17,6 +17,7 @@
 //! - `databases_whole`: nothing of a database server is left out without a word
 //! - `postgres_zoo`: odd PostgreSQL databases, copies and single tables come back with the same bytes
 //! - `point_in_time`: PostgreSQL comes back with exactly the rows of a moment, or not at all
+//! - `databases_busy`: dumps beside DDL, with too few rights, and of tables with large objects
 //! - `containers`: a compose project and its databases come back, and running servers are noticed
 //! - `cache`: whatever becomes of local files costs time at most
 //! - `damage`: no damage goes unnoticed, and nothing wrong is ever restored
@@ -98,6 +99,7 @@ mod crash;
 mod credentials;
 mod damage;
 mod databases;
+mod databases_busy;
 mod databases_replaced;
 mod databases_whole;
 mod demo;

@@ -1,9 +1,11 @@
 //! PostgreSQL is recovered to a point in time with exactly the rows of that moment, or not at all.
 //!
-//! The oracle is the server's own record of when each transaction committed. benches/pitr.py does the same a
-//! hundred times, under load.
+//! The oracle is the server's own record of when each transaction committed. `places` also plays a few of the
+//! generated clusters of benches/ledger.py.
 
 mod cluster;
+mod faults;
+mod places;
 
 use std::fs;
 use std::path::Path;

@@ -13,6 +13,7 @@ use crate::cli::browsing::remember_damage;
 use crate::cli::commands::replica::status;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Failure, Outcome};
+use crate::cli::logs;
 use crate::cli::notifying::{self, Activity};
 use crate::cli::values::{Subset, parse_duration, parse_subset};
 use crate::cli::{opening, replicas};
@@ -329,6 +330,8 @@ fn remember(
     if report.known != *indexed.damage() {
         remember_damage(context, indexed, &report.known);
     }
+    // If this fails, `status` goes by what it has seen before, and says when that was.
+    let _ = logs::learn(context, (repository, &context.repository(None)?.title()), None);
     Ok(is_accepted)
 }
 

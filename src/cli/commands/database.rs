@@ -37,7 +37,7 @@ pub enum Command {
 pub fn run(command: &Command, context: &Context) -> CommandResult {
     match command {
         Command::List(args) => list::run(args, context),
-        Command::Restore(args) if args.dry_run || args.snapshot.is_none() && args.moment.at.is_none() => {
+        Command::Restore(args) if args.dry_run || args.snapshot.is_none() && !args.moment.is_given() => {
             restore::run(args, context)
         }
         Command::Restore(args) => {

@@ -172,6 +172,6 @@ fn rescue(args: &Args, context: &Context) -> Result<Option<Drill>, Failure> {
     if is_configured && asked.target == Path::new("/") {
         bootstrap::keep_address(&url, context)?;
     }
-    advice::next(&drill, &asked.snapshot_list, context, &indexed)?;
+    advice::next(&drill, rescue.before, &asked.snapshot_list, context, &indexed)?;
     Ok(Some(drill))
 }

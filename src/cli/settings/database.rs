@@ -21,7 +21,7 @@ keys! {
         /// The database engine.
         engine: String [required] = Kind::Word(ENGINES),
         /// The dump method. postgres: `dump` (the default: each database with pg_dump) or `base` (the whole
-        /// cluster's files with pg_basebackup). redis: `stream` (the default), or `bgsave` if the server
+        /// cluster's files). redis: `stream` (the default), or `bgsave` if the server
         /// refuses SYNC.
         method: Option<String> = Kind::Word(METHODS),
         /// postgres: how far back it shall be possible to recover to any second, such as "14d". It implies

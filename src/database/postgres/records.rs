@@ -2,6 +2,10 @@
 //!
 //! All of it is read in the transaction whose snapshot `pg_dump` uses. The checksums take a second reading of
 //! every table, which runs beside `pg_dump`; `verify = false` saves that work.
+//!
+//! The server cannot see that one of our sessions waits for another. If ours held a lock first, `pg_dump` could
+//! wait behind a TRUNCATE that waits for it, for ever, and the application with both. So `pg_dump` takes its locks
+//! first, and ours never waits for one.
 
 use std::collections::BTreeMap;
 use std::io::{self, BufReader, Read};
@@ -11,7 +15,7 @@ use std::thread;
 use crate::database::caveats;
 use crate::database::client::fault;
 use crate::database::manifest::{Database, POSTGRES_TABLES};
-use crate::database::postgres::Session;
+use crate::database::postgres::session::Session;
 use crate::repo::snapshot::attachment::{Attachment, ContributeError, Sink};
 use crate::system::action::contents::{self, Contents};
 
@@ -36,12 +40,13 @@ const ALTERING: [&str; 13] = [
     "-E",
 ];
 
-/// The ordinary tables that a dump has rows of, after `SELECT`.
+/// The ordinary tables that a dump has rows of, after `SELECT`. The privileges on one that was dropped since the
+/// snapshot are NULL.
 const TABLES: &str = "FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace \
     WHERE c.relkind = 'r' AND c.relpersistence <> 't' \
     AND (c.relpersistence = 'p' OR NOT pg_is_in_recovery()) AND n.nspname <> 'information_schema' \
-    AND left(n.nspname, 3) <> 'pg_' AND has_schema_privilege(n.oid, 'USAGE') \
-    AND has_table_privilege(c.oid, 'SELECT') \
+    AND left(n.nspname, 3) <> 'pg_' AND has_schema_privilege(n.oid, 'USAGE') IS NOT FALSE \
+    AND has_table_privilege(c.oid, 'SELECT') IS NOT FALSE \
     AND NOT EXISTS (SELECT FROM pg_depend d WHERE d.objid = c.oid AND d.deptype = 'e')";
 /// The manifest is UTF-8. A table whose name may not be is known by its checksum alone.
 const HAS_PLAIN_NAME: &str = "AND (getdatabaseencoding() = 'UTF8' OR nspname || relname !~ '[^[:ascii:]]')";
@@ -57,7 +62,7 @@ const WITHOUT_LARGE_OBJECTS: (&str, &str) = (
 /// What comes back differently, and the query that names it.
 const CAVEATS: [(&str, &str); 3] = [
     (
-        "these subscriptions are restored disabled (`lifeboat man databases` says what to do)",
+        "these subscriptions are restored disabled (`lifeboat man postgres` says what to do)",
         "SELECT format('%I in %I', subname, datname) FROM pg_subscription JOIN pg_database d \
          ON d.oid = subdbid WHERE subenabled AND datname = current_database() ORDER BY 1",
     ),
@@ -92,16 +97,34 @@ pub fn contents_query(again: bool, with_sequences: bool) -> String {
     format!("\\set again {again}\n\\set sequences {with_sequences}\n{}\n", lines.join("\n"))
 }
 
-/// Runs `dump`, and meanwhile records in `database` what the server has.
+/// Locks the tables, so that no TRUNCATE comes between the two readings; false if that would mean waiting.
+pub(super) fn lock(session: &mut Session) -> Result<bool, ContributeError> {
+    session.ask("SAVEPOINT unlocked")?;
+    let all = "string_agg('ONLY ' || c.oid::regclass, ', ')";
+    let locked = session
+        .attempt(&format!("SELECT 'LOCK ' || {all} || ' IN ACCESS SHARE MODE NOWAIT' {TABLES} \\gexec"));
+    let is_locked = locked?.is_some();
+    if !is_locked {
+        session.ask("ROLLBACK TO unlocked")?;
+    }
+    Ok(is_locked)
+}
+
+/// The tables whose names lead to another file, or to none, since the transaction's snapshot.
+pub(super) fn rewritten(session: &mut Session) -> Result<Vec<String>, ContributeError> {
+    // `pg_dump` finds tables in the snapshot's catalogue, but reads whatever has their names now.
+    let differs = "AND relfilenode IS DISTINCT FROM pg_relation_filenode(to_regclass(format('%I.%I', nspname, relname)))";
+    let names =
+        session.ask(&format!("SELECT format('%I.%I', nspname, relname) {TABLES} {differs} ORDER BY 1"))?;
+    Ok(names.lines().map(str::to_owned).collect())
+}
+
+/// Runs `dump`, and meanwhile records in `database` what the server has. The session has the tables locked.
 pub(super) fn beside(
     session: &mut Session,
     database: &mut Database,
     dump: impl FnOnce() -> Result<(), ContributeError>,
 ) -> Result<(), ContributeError> {
-    // A snapshot does not protect from TRUNCATE, which must not come between the two readings.
-    session.ask(&format!(
-        "SELECT format('LOCK ONLY %s IN ACCESS SHARE MODE', c.oid::regclass) {TABLES} \\gexec\n"
-    ))?;
     let tables = tables(session)?;
     // Also compare the table count, so that a database without tables is still verified.
     database.expect = BTreeMap::from([(POSTGRES_TABLES.to_owned(), session.ask(POSTGRES_TABLES)?)]);

@@ -34,6 +34,7 @@ const DROP: &str = include_str!("postgres/drop.sh");
 const LOAD: &str = include_str!("postgres/load.sh");
 const FILL: &str = include_str!("postgres/fill.sh");
 const TABLES: &str = include_str!("postgres/tables.sh");
+const OBJECTS: &str = include_str!("postgres/objects.sh");
 const PLACE: &str = include_str!("postgres/place.sh");
 
 /// Fails if the query on standard input finds databases.
@@ -229,7 +230,8 @@ impl Restore<'_> {
         if !self.target.tables.is_empty() {
             let title = format!("bring {} into {}", self.subject(stage), stage.name);
             return self.creating(self.action(task, title, &needs, Vec::new()), |spaces| {
-                vec![self.postgres_tables("bring", file, stage, spaces), place("keep")]
+                let objects = self.on_dump(file, &[OBJECTS], &[&stage.name]);
+                vec![self.postgres_tables("bring", file, stage, spaces), place("keep"), objects]
             });
         }
         let (other, more) = if self.target.replace {

@@ -1,5 +1,6 @@
 //! Which databases of a dump a request means, and whether their engine can do what it asks.
 
+use crate::database::restore::ClusterRequest;
 use crate::database::restore::{Restore, RestoreError, postgres, wrong};
 use crate::database::spec::is_unfinished;
 use crate::repo::snapshot::attachment::AttachedFile;
@@ -40,6 +41,11 @@ impl Restore<'_> {
             if is_asked && !abilities(self.engine).contains(&ability) {
                 return wrong(format!("a dump of engine {engine} cannot be loaded {what}"));
             }
+        }
+        if self.engine != Engine::PostgresBase && target.cluster != ClusterRequest::default() {
+            return wrong(format!(
+                "--delta, --standby, --map and --set are for base backups, not for a dump of {engine}"
+            ));
         }
         if target.tables.iter().any(String::is_empty) {
             return wrong("the name of a table is empty");

@@ -57,7 +57,7 @@ sync -- "$(dirname -- "$file")""#;
 const EXAMINE_SQLITE: &str = r#"
 found=$("$@" 2>&1)
 case $?:$found in
-  0:ok | *'no such '* | *'unknown function'* | *tokenizer* | *'vtable constructor'*) exit 0 ;;
+  0:ok | *'no such '* | *'unknown function'* | *tokenizer* | *'vtable constructor'* | *'SQL logic error'*) exit 0 ;;
   12[67]:*) status=127 ;;
   *) status=$FLAWED ;;
 esac

@@ -5,7 +5,9 @@
 //! snapshot names the image, and its author must not choose what a drill downloads.
 
 use crate::base::hex;
-use crate::database::throwaway::{GIVE_UP, MYSQL, POSTGRES_NEW, POSTGRES_START, Throwaway};
+use crate::database::throwaway::{
+    GIVE_UP, MYSQL, POSTGRES_NEW, POSTGRES_START, POSTGRES_UNPACKED, Throwaway,
+};
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::engine::Engine;
 use crate::system::action::{Action, Check, CommandLine};
@@ -24,7 +26,7 @@ mkdir -p -- "$base"
 "$runtime" run -d --rm --pull=never --name "$name" --label "lifeboat.sandbox=$base" --network none \
   --security-opt no-new-privileges --stop-timeout 0 --no-healthcheck --user 0 -v "$base:/lifeboat:Z" \
   --entrypoint sleep "$image" 604800 > /dev/null
-"$runtime" exec "$name" sh -c 'mkdir -p /lifeboat/data "$1" && chown "$2:" /lifeboat /lifeboat/data "$1"' sh "$5" "$6"
+"$runtime" exec "$name" sh -c 'mkdir -p /lifeboat/data "$1" && chown -R "$2:" /lifeboat "$1"' sh "$5" "$6"
 "#;
 
 /// What `PREPARE` defines, for a script that runs as the server's account already.
@@ -41,8 +43,8 @@ clear() { rm -rf -- "$data"/* "$data"/.[!.]*; }
 /// An image on this machine.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Image {
-    runtime: Runtime,
-    name: String,
+    pub runtime: Runtime,
+    pub name: String,
 }
 
 impl Image {
@@ -75,6 +77,7 @@ impl Throwaway {
         let within = |command: CommandLine| CommandLine { container: Some(inside.clone()), ..command };
         let script = match self.engine {
             Engine::Postgres => [PREPARE_INSIDE, GIVE_UP, POSTGRES_NEW, POSTGRES_START].concat(),
+            Engine::PostgresBase => [PREPARE_INSIDE, GIVE_UP, POSTGRES_UNPACKED, POSTGRES_START].concat(),
             _ => [PREPARE_INSIDE, GIVE_UP, MYSQL].concat(),
         };
         let bin = self.bin_dir.as_deref().unwrap_or_default();

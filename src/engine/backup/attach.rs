@@ -3,16 +3,17 @@
 //! They are stored before the walk, so that files in the snapshot are never older than the dumps that refer
 //! to them. This module knows nothing about the kinds of attachment: see `repo::snapshot::attachment`.
 
-use std::collections::BTreeMap;
-use std::io::{self, Read};
+mod dir;
+mod memory;
 
+use crate::backup::Context;
+use crate::backup::attach::dir::{AttachmentDir, Folder};
 use crate::backup::error::BackupError;
-use crate::backup::feeder::{FeedError, Feeder};
+use crate::backup::feeder::Feeder;
 use crate::backup::notes::Notes;
-use crate::base::monitor::Interrupt;
-use crate::repo::snapshot::attachment::{
-    AttachedFile, Attachment, Contributor, DIRECTORY, Necessity, Sink, names_below,
-};
+use crate::backup::options::BackupOptions;
+use crate::repo::open::Repository;
+use crate::repo::snapshot::attachment::{Attachment, Contributor, DIRECTORY, Necessity, names_below};
 use crate::repo::tree::Entry;
 use crate::repo::tree::sqlite::dumped_files;
 
@@ -23,11 +24,12 @@ pub struct Attached {
     pub records: Vec<Attachment>,
 }
 
-/// A directory being built: its files, and its directories by name.
-#[derive(Default)]
-struct Folder {
-    files: BTreeMap<String, Entry>,
-    folders: BTreeMap<String, Folder>,
+/// The backup that attachments are stored for.
+pub struct Setting<'a> {
+    pub repository: &'a Repository,
+    pub options: &'a BackupOptions,
+    pub context: &'a Context<'a>,
+    pub notes: &'a Notes<'a>,
 }
 
 /// Checks that the contributors' paths are valid and do not overlap.
@@ -56,29 +58,16 @@ pub fn check(contributors: &[Box<dyn Contributor>]) -> Result<(), BackupError> {
 pub fn store(
     feeder: &mut Feeder<'_, '_>,
     contributors: &mut [Box<dyn Contributor>],
-    notes: &Notes<'_>,
-    interrupt: &Interrupt,
+    setting: &Setting<'_>,
 ) -> Result<Attached, BackupError> {
+    let (notes, interrupt) = (setting.notes, setting.context.interrupt);
     let mut top = Folder::default();
     let mut records = Vec::new();
     for contributor in contributors {
         let mut attachment = contributor.attachment();
-        let mut tray = AttachmentDir {
-            feeder,
-            notes,
-            interrupt,
-            base: attachment.path.clone(),
-            top: &mut top,
-            files: Vec::new(),
-            omissions: Vec::new(),
-            fatal: None,
-        };
-        let result = contributor.contribute(&mut attachment, &mut tray);
-        if let Some(fatal) = tray.fatal {
-            return Err(fatal);
-        }
-        attachment.files = tray.files;
-        attachment.omissions = tray.omissions;
+        let mut dir = AttachmentDir::new(feeder, setting, &attachment.path, &mut top);
+        let result = contributor.contribute(&mut attachment, &mut dir);
+        dir.finish(&mut attachment)?;
         if interrupt.is_set() {
             return Err(BackupError::Interrupted);
         }
@@ -94,82 +83,21 @@ pub fn store(
         notes.has_dumped(dumped_files(&attachment));
         records.push(attachment);
     }
-    let entry = if records.is_empty() {
-        None
-    } else {
-        Some(finish(feeder, DIRECTORY, &format!("/{DIRECTORY}"), top)?)
-    };
+    let entry = if records.is_empty() { None } else { Some(finish(feeder, DIRECTORY.as_bytes(), b"", top)?) };
     Ok(Attached { entry, records })
 }
 
-fn finish(feeder: &mut Feeder<'_, '_>, name: &str, path: &str, folder: Folder) -> Result<Entry, BackupError> {
+fn finish(
+    feeder: &mut Feeder<'_, '_>,
+    name: &[u8],
+    above: &[u8],
+    folder: Folder,
+) -> Result<Entry, BackupError> {
+    let path = [above, b"/", name].concat();
     let mut entries: Vec<Entry> = folder.files.into_values().collect();
     for (name, folder) in folder.folders {
-        entries.push(finish(feeder, &name, &format!("{path}/{name}"), folder)?);
+        entries.push(finish(feeder, &name, &path, folder)?);
     }
-    let chunks = feeder.tree(path.as_bytes(), entries)?;
-    Ok(feeder.dir(name, chunks))
-}
-
-/// The directory below `/.lifeboat` that belongs to one contributor.
-struct AttachmentDir<'t, 'f, 'w> {
-    feeder: &'t mut Feeder<'f, 'w>,
-    notes: &'t Notes<'t>,
-    interrupt: &'t Interrupt,
-    base: String,
-    top: &'t mut Folder,
-    files: Vec<AttachedFile>,
-    omissions: Vec<String>,
-    fatal: Option<BackupError>,
-}
-
-impl Sink for AttachmentDir<'_, '_, '_> {
-    fn put(&mut self, file: AttachedFile, content: &mut dyn Read) -> io::Result<u64> {
-        if self.fatal.is_some() {
-            return Err(io::Error::other("the backup has ended"));
-        }
-        let path = format!("{}/{}", self.base, file.path);
-        let invalid = |why: &str| io::Error::new(io::ErrorKind::InvalidInput, format!("{path}: {why}"));
-        let Some(mut names) = names_below(&path) else {
-            return Err(invalid("it cannot be the path of an attached file"));
-        };
-        // `names_below` returns at least one name.
-        let name = names.pop().unwrap_or_default();
-        let mut folder = &mut *self.top;
-        for name in names {
-            if folder.files.contains_key(name) {
-                return Err(invalid("a file is in the place of a directory"));
-            }
-            folder = folder.folders.entry(name.to_owned()).or_default();
-        }
-        if folder.files.contains_key(name) || folder.folders.contains_key(name) {
-            return Err(invalid("it is already attached"));
-        }
-        match self.feeder.file(&path, name, content) {
-            Ok(entry) => {
-                let bytes = entry.size;
-                folder.files.insert(name.to_owned(), entry);
-                self.files.push(AttachedFile { bytes, ..file });
-                Ok(bytes)
-            }
-            Err(FeedError::Content(error)) => Err(error),
-            Err(FeedError::Fatal(error)) => {
-                self.fatal = Some(error);
-                Err(io::Error::other("the backup has ended"))
-            }
-        }
-    }
-
-    fn warn(&mut self, text: &str) {
-        self.notes.warn(text);
-    }
-
-    fn lack(&mut self, text: &str) {
-        self.notes.fault(self.base.as_bytes(), text);
-        self.omissions.push(text.to_owned());
-    }
-
-    fn is_interrupted(&self) -> bool {
-        self.interrupt.is_set()
-    }
+    let chunks = feeder.tree(&path, entries)?;
+    Ok(feeder.dir(name, folder.stat.as_deref(), chunks))
 }

@@ -13,13 +13,15 @@ use crate::backup::Context;
 use crate::backup::entries::EntryMaker;
 use crate::backup::error::BackupError;
 use crate::backup::notes::Notes;
-use crate::backup::pieces::Pieces;
+use crate::backup::pieces::{Pieces, Slot};
 use crate::backup::read::{FileRead, READ_BYTES};
 use crate::backup::storer::Storer;
 use crate::backup::trees::{EntrySlot, EntryState, Slots, TreeJob};
 use crate::backup::worker::{Done, Job, piece_queue, work};
+use crate::base::ids::ChunkId;
 use crate::base::monitor::Event;
 use crate::base::time::Timestamp;
+use crate::repo::snapshot::attachment::Fill;
 use crate::repo::tree::{ChunkList, Entry, EntryKind, LeftOut};
 use crate::sources::catalogue::StatKey;
 use crate::sys::process;
@@ -46,6 +48,8 @@ pub struct Feeder<'f, 'w> {
     maker: EntryMaker,
     jobs: Sender<Job<'static>>,
     done: Receiver<Done>,
+    /// The number of files that were begun.
+    count: u64,
 }
 
 /// Runs `body` with a feeder of `threads` workers, and returns its result once the workers have ended.
@@ -66,7 +70,7 @@ pub fn with_feeder<T>(
         }
         drop((job_queue, done_sender));
         let maker = EntryMaker::new(false);
-        let mut feeder = Feeder { storer, context, notes, maker, jobs, done };
+        let mut feeder = Feeder { storer, context, notes, maker, jobs, done, count: 0 };
         let result = body(&mut feeder);
         if result.is_err() {
             stopped.store(true, Ordering::Release);
@@ -88,15 +92,67 @@ impl Feeder<'_, '_> {
     /// Stores all of `content` as a private file `name`, and returns its entry. `shown` is the name for the
     /// progress display.
     pub fn file(&mut self, shown: &str, name: &str, content: &mut dyn Read) -> Result<Entry, FeedError> {
+        self.feed(shown, None, &mut Stream { content, buffer: vec![0; READ_BYTES] })?;
+        let (_, read) = self.stored(true)?.ok_or(BackupError::Worker)?;
+        Ok(self.maker.file(name.as_bytes(), &read))
+    }
+
+    /// Reads all of `content` for a file with the metadata `stat`, and returns its length. [`Feeder::stored`] has
+    /// the result, which must be taken before any other method waits for the workers.
+    pub fn begin(
+        &mut self,
+        shown: &str,
+        stat: &Stat,
+        content: &mut dyn Fill,
+    ) -> Result<(Slot, u64), FeedError> {
+        self.feed(shown, Some(stat), content)
+    }
+
+    /// Like [`Feeder::begin`], for contents that an earlier backup has stored as `ids`; `None` if any is gone.
+    pub fn begin_known(&mut self, stat: &Stat, ids: &[ChunkId]) -> Result<Option<Slot>, BackupError> {
+        if !ids.iter().all(|id| self.storer.has(id)) {
+            return Ok(None);
+        }
+        let (slot, read) = (self.next_slot(), Box::new(live_read(stat, stat.size)));
+        self.send(Job::Piece(Pieces::new(self.storer, slot).with_known(ids).finish(read)))?;
+        self.notes.live(stat.size, false);
+        Ok(Some(slot))
+    }
+
+    /// A file that the workers have finished; with `waits`, the next one.
+    pub fn stored(&self, waits: bool) -> Result<Option<(Slot, Box<FileRead>)>, BackupError> {
+        match if waits { Some(self.receive()?) } else { self.done.try_recv().ok() } {
+            None => Ok(None),
+            Some(Done::File(slot, Ok(read))) => Ok(Some((slot, read))),
+            Some(Done::Failed(error)) => Err(error),
+            Some(_) => Err(BackupError::Worker),
+        }
+    }
+
+    /// The entry of a stored file, as yet without a name.
+    pub fn entry(&mut self, read: &FileRead) -> Entry {
+        self.maker.file(b"", read)
+    }
+
+    fn next_slot(&mut self) -> Slot {
+        self.count += 1;
+        (self.count, 0)
+    }
+
+    fn feed(
+        &mut self,
+        shown: &str,
+        live: Option<&Stat>,
+        content: &mut dyn Fill,
+    ) -> Result<(Slot, u64), FeedError> {
         self.context.monitor.event(Event::Current(shown));
-        let mut pieces = Pieces::new(self.storer, (0, 0));
-        let mut size = 0u64;
-        let mut buffer = vec![0; READ_BYTES];
+        let slot = self.next_slot();
+        let (mut pieces, mut size) = (Pieces::new(self.storer, slot), 0u64);
         loop {
             if self.context.interrupt.is_set() {
                 return Err(BackupError::Interrupted.into());
             }
-            let len = match content.read(&mut buffer) {
+            let len = match content.fill(pieces.buffer(), READ_BYTES) {
                 Ok(0) => break,
                 Ok(len) => len,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => continue,
@@ -105,20 +161,19 @@ impl Feeder<'_, '_> {
             size += len as u64;
             self.context.monitor.event(Event::Advance { files: 0, bytes: len as u64 });
             let (jobs, mut failed) = (&self.jobs, false);
-            pieces.push(&buffer[..len], &mut |piece| failed |= jobs.send(Job::Piece(piece)).is_err());
+            pieces.grown(&mut |piece| failed |= jobs.send(Job::Piece(piece)).is_err());
             if failed {
                 return Err(BackupError::Worker.into());
             }
         }
-        let read = Box::new(file_read(self.context.clock.now(), size));
-        self.send(Job::Piece(pieces.finish(read)))?;
-        let read = match self.receive()? {
-            Done::File(_, Ok(read)) => read,
-            Done::Failed(error) => return Err(error.into()),
-            _ => return Err(BackupError::Worker.into()),
-        };
-        self.notes.stream(size);
-        Ok(self.maker.file(name.as_bytes(), &read))
+        let read =
+            live.map_or_else(|| file_read(self.context.clock.now(), size), |stat| live_read(stat, size));
+        self.send(Job::Piece(pieces.finish(Box::new(read))))?;
+        match live {
+            Some(_) => self.notes.live(size, true),
+            None => self.notes.stream(size),
+        }
+        Ok((slot, size))
     }
 
     /// Stores the tree of the directory `path` with these entries, and returns its chunks.
@@ -136,12 +191,13 @@ impl Feeder<'_, '_> {
         }
     }
 
-    /// The entry of a private directory `name` whose tree is stored in `chunks`.
-    pub fn dir(&mut self, name: &str, chunks: ChunkList) -> Entry {
+    /// The entry of a directory `name` whose tree is stored in `chunks`. Without `live` metadata it is private.
+    pub fn dir(&mut self, name: &[u8], live: Option<&Stat>, chunks: ChunkList) -> Entry {
         self.notes.dir();
-        let read = file_read(self.context.clock.now(), 0);
-        let mut entry = self.maker.file(name.as_bytes(), &read);
-        (entry.kind, entry.mode, entry.chunks) = (EntryKind::Dir, 0o700, chunks);
+        let read = live.map_or_else(|| file_read(self.context.clock.now(), 0), |stat| live_read(stat, 0));
+        let mut entry = self.maker.file(name, &read);
+        (entry.kind, entry.mode, entry.chunks) =
+            (EntryKind::Dir, live.map_or(0o700, |stat| stat.mode12), chunks);
         entry
     }
 
@@ -151,6 +207,19 @@ impl Feeder<'_, '_> {
 
     fn receive(&self) -> Result<Done, BackupError> {
         self.done.recv().map_err(|_| BackupError::Worker)
+    }
+}
+
+struct Stream<'a> {
+    content: &'a mut dyn Read,
+    buffer: Vec<u8>,
+}
+
+impl Fill for Stream<'_> {
+    fn fill(&mut self, onto: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
+        let len = self.content.read(&mut self.buffer[..max_bytes])?;
+        onto.extend_from_slice(&self.buffer[..len]);
+        Ok(len)
     }
 }
 
@@ -187,6 +256,15 @@ fn stat(now: Timestamp, size: u64) -> Stat {
     }
 }
 
+/// A hard link is a file of its own here: `pg_upgrade --link` leaves the other name in the old cluster.
+fn live_read(stat: &Stat, size: u64) -> FileRead {
+    FileRead {
+        stat: Stat { nlink: 1, ..stat.clone() },
+        all_ids: Some(Vec::new()),
+        ..file_read(stat.mtime, size)
+    }
+}
+
 fn file_read(now: Timestamp, size: u64) -> FileRead {
     FileRead {
         stat: stat(now, size),
@@ -198,6 +276,7 @@ fn file_read(now: Timestamp, size: u64) -> FileRead {
         size,
         read_bytes: size,
         chunks: ChunkList::default(),
+        all_ids: None,
         fault: None,
         has_changed: false,
         has_unverified_growth: false,

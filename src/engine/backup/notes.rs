@@ -173,6 +173,13 @@ impl<'a> Notes<'a> {
         self.monitor.event(Event::Advance { files: 0, bytes });
     }
 
+    /// Counts the bytes of a server's file. The files themselves are not counted: they come and go by the
+    /// thousand, which is no sign of an attack.
+    pub fn live(&self, bytes: u64, is_read: bool) {
+        self.size(bytes);
+        if is_read { self.read(bytes) } else { self.passed(bytes) }
+    }
+
     pub fn stream(&self, bytes: u64) {
         let mut state = self.state();
         state.statistics.files_new += 1;

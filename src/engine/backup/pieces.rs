@@ -59,6 +59,12 @@ impl<'k> Pieces<'k> {
         Self { storer, target_bytes, file, number: 0, data, ends: Vec::new() }
     }
 
+    /// Begins the file with chunks that are stored already.
+    pub fn with_known(self, ids: &[ChunkId]) -> Self {
+        self.file.progress.lock().unwrap_or_else(PoisonError::into_inner).ids.extend_from_slice(ids);
+        self
+    }
+
     /// Adds more of the stream, and passes complete pieces to `give`.
     pub fn push(&mut self, more: &[u8], give: &mut dyn FnMut(Piece)) {
         for part in more.chunks(READ_BYTES) {
@@ -139,5 +145,6 @@ pub fn store_piece(
     };
     let Some((ids, Some(mut read))) = complete else { return Ok(None) };
     read.chunks = writer.put_list(&ids)?;
+    read.all_ids.iter_mut().for_each(|all| all.extend_from_slice(&ids));
     Ok(Some((piece.file.slot, read)))
 }

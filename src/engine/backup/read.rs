@@ -13,6 +13,7 @@ use std::io::{self, Seek as _, SeekFrom};
 
 use crc_fast::{CrcAlgorithm, Digest};
 
+use crate::base::ids::ChunkId;
 use crate::base::limits;
 use crate::base::time::Clock as _;
 use crate::repo::tree::ChunkList;
@@ -52,6 +53,8 @@ pub struct FileRead {
     /// Bytes read, without holes.
     pub read_bytes: u64,
     pub chunks: ChunkList,
+    /// Every chunk of a streamed file, if the reader has asked for them with an empty list.
+    pub all_ids: Option<Vec<ChunkId>>,
     /// Why the contents or the metadata may be incomplete.
     pub fault: Option<String>,
     /// Whether the file changed during the read, unless data was verifiably only appended.
@@ -172,6 +175,7 @@ pub fn read_file(folder: &Folder, name: &[u8], is_retry: bool, sink: &mut dyn Si
         size,
         read_bytes,
         chunks: ChunkList::default(),
+        all_ids: None,
         fault: fault.or(unreadable),
         has_changed,
         has_unverified_growth: has_grown && !is_recent && !is_retry,

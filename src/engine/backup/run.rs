@@ -230,7 +230,10 @@ impl Run<'_> {
         if resolved.roots.is_none() || !resolved.contributors.is_empty() {
             let interrupt = self.context.interrupt;
             with_feeder(storer, self.notes, self.context, self.threads(), |feeder| {
-                attached = attach::store(feeder, &mut resolved.contributors, self.notes, interrupt)?;
+                let Run { options, context, notes, .. } = *self;
+                let setting =
+                    attach::Setting { repository: self.indexed.repository(), options, context, notes };
+                attached = attach::store(feeder, &mut resolved.contributors, &setting)?;
                 if resolved.roots.is_none() {
                     let stream = stream::store(feeder, self.options, interrupt)?;
                     let entries = stream.into_iter().chain(attached.entry.take()).collect();

@@ -3,14 +3,13 @@
 //! An input denotes a whole period, such as a day or a minute (`06:00`). So "the newest snapshot of
 //! 2026-12-01" searches up to the end of that day, and "modified since 2026-12-01" starts at its beginning.
 
-use chrono::{DateTime, Datelike as _, Days, Local, LocalResult, NaiveDate, NaiveDateTime, NaiveTime};
-use chrono::{TimeDelta, TimeZone, Weekday};
+use chrono::{DateTime, Datelike as _, Days, FixedOffset, Local, LocalResult, NaiveDate, NaiveDateTime};
+use chrono::{NaiveTime, TimeDelta, TimeZone, Timelike as _, Weekday};
 
 use crate::base::time::Timestamp;
 
 /// The accepted forms, for messages and help.
-pub const FORMS: &str =
-    "2026-12-01, \"2026-12-01 06:00\", 2026-12-01T06:00:00Z, yesterday, \"last tuesday\" or \"3 days ago\"";
+pub const FORMS: &str = "2026-12-01, \"2026-12-01 06:00\", 2026-12-01T06:00:00Z, 14:06:59, yesterday, \"last tuesday\" or \"3 days ago\"";
 
 /// The period that a user's text stands for: a day, a minute or a second.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,17 +18,30 @@ pub struct Moment {
     pub last: Timestamp,
 }
 
-/// Parses `DAY`, `DAY TIME`, `N hours ago` or an RFC 3339 time.
+/// Parses `DAY`, `DAY TIME`, `TIME`, `N hours ago`, or a time with its offset, as RFC 3339 or PostgreSQL write it.
 ///
 /// A day is `2026-12-01`, `today`, `yesterday`, `last tuesday` (the one before today), `3 days ago` or
-/// `2 weeks ago`; a time is `06:00` or `06:00:30`.
+/// `2 weeks ago`; a time is `06:00`, `06:00:30` or `06:00:30.25`. A time alone is the last at which the clock
+/// showed it. One that the clock shows twice, when it is set back, is refused.
 pub fn parse(text: &str, now: Timestamp) -> Result<Moment, String> {
+    parse_with(text, now, only)
+}
+
+/// Like `parse`, for a label or a filter: of a time that the clock shows twice, the first is meant.
+pub fn parse_loosely(text: &str, now: Timestamp) -> Result<Moment, String> {
+    parse_with(text, now, local)
+}
+
+fn parse_with(
+    text: &str,
+    now: Timestamp,
+    resolve: fn(NaiveDateTime) -> Result<i64, String>,
+) -> Result<Moment, String> {
     let text = text.trim();
-    if let Ok(time) = DateTime::parse_from_rfc3339(text) {
-        let seconds = time.timestamp();
-        let nanos = time.timestamp_subsec_nanos().min(999_999_999);
-        let last = if nanos == 0 { 999_999_999 } else { nanos };
-        return Ok(Moment { first: Timestamp { seconds, nanos }, last: Timestamp { seconds, nanos: last } });
+    let zoned = text.strip_suffix(" UTC").map_or_else(|| text.to_owned(), |time| format!("{time}+00"));
+    let printed = DateTime::parse_from_str(&zoned, "%Y-%m-%d %H:%M:%S%.f%#z");
+    if let Ok(time) = DateTime::parse_from_rfc3339(text).or(printed) {
+        return Ok(second(time.timestamp(), text.contains('.').then(|| time.timestamp_subsec_nanos())));
     }
     let expected = || format!("a time is written {FORMS}");
     let now = DateTime::from_timestamp(now.seconds, 0).ok_or_else(expected)?.with_timezone(&Local);
@@ -48,9 +60,16 @@ pub fn parse(text: &str, now: Timestamp) -> Result<Moment, String> {
         Some((last, before)) if last.contains(':') => (before, Some(time_of_day(last).ok_or_else(expected)?)),
         _ => (&words[..], None),
     };
-    let day = day_of(day, now.date_naive()).ok_or_else(expected)?;
+    let day = match time.filter(|_| day.is_empty()) {
+        // A time just ahead of this clock is still today's: another machine's clock may differ.
+        Some((time, _)) if time - now.time() > TimeDelta::hours(1) => now.date_naive().pred_opt(),
+        Some(_) => Some(now.date_naive()),
+        None => day_of(day, now.date_naive()),
+    };
+    let day = day.ok_or_else(expected)?;
     match time {
-        Some((time, length)) => Ok(span(local(day.and_time(time))?, length)),
+        Some((time, 0)) => Ok(second(resolve(day.and_time(time))?, Some(time.nanosecond()))),
+        Some((time, length)) => Ok(span(resolve(day.and_time(time))?, length)),
         None => {
             let next = day.checked_add_days(Days::new(1)).ok_or_else(expected)?;
             let (begin, end) = (midnight(day)?, midnight(next)?);
@@ -59,15 +78,30 @@ pub fn parse(text: &str, now: Timestamp) -> Result<Moment, String> {
     }
 }
 
+/// True if `text` is written as a day or a time on one, even one that this time zone skips or repeats.
+pub fn has_day(text: &str) -> bool {
+    // Any value will do for the current time.
+    let parsed = parse(text, Timestamp { seconds: 1 << 31, nanos: 0 });
+    time_of_day(text.trim()).is_none() && !parsed.is_err_and(|why| why.ends_with(FORMS))
+}
+
+/// A whole second, or an instant in it.
+fn second(seconds: i64, nanos: Option<u32>) -> Moment {
+    let instant = nanos.map(|nanos| Timestamp { seconds, nanos: nanos.min(999_999_999) });
+    instant.map_or(span(seconds, 1), |first| Moment { first, last: first })
+}
+
 fn span(begin: i64, length: i64) -> Moment {
     let last = Timestamp { seconds: begin + length - 1, nanos: 999_999_999 };
     Moment { first: Timestamp { seconds: begin, nanos: 0 }, last }
 }
 
-/// A time of day, and the length of the period that it names, in seconds.
+/// A time of day, and the length of the period that it names, in seconds; 0 for an instant.
 fn time_of_day(text: &str) -> Option<(NaiveTime, i64)> {
     let parse = |format| NaiveTime::parse_from_str(text, format).ok();
-    parse("%H:%M:%S").map(|time| (time, 1)).or_else(|| Some((parse("%H:%M")?, 60)))
+    parse("%H:%M:%S%.f")
+        .map(|time| (time, i64::from(!text.contains('.'))))
+        .or_else(|| Some((parse("%H:%M")?, 60)))
 }
 
 fn day_of(words: &[&str], today: NaiveDate) -> Option<NaiveDate> {
@@ -89,20 +123,38 @@ fn day_of(words: &[&str], today: NaiveDate) -> Option<NaiveDate> {
 
 /// Seconds since 1970 at a local time; the first of two if clocks are set back.
 pub fn seconds_in(zone: &impl TimeZone, time: NaiveDateTime) -> Option<i64> {
-    match zone.from_local_datetime(&time) {
+    instants_in(zone, time).first().map(DateTime::timestamp)
+}
+
+/// The instants at which a clock in `zone` shows `time`, in order.
+fn instants_in(zone: &impl TimeZone, time: NaiveDateTime) -> Vec<DateTime<FixedOffset>> {
+    let found = match zone.from_local_datetime(&time) {
         // `Local` orders the pair by offset, and also returns a pair for the second after the repeated hour.
-        LocalResult::Ambiguous(one, other) => [one, other]
-            .iter()
-            .filter(|found| found.with_timezone(zone).naive_local() == time)
-            .map(DateTime::timestamp)
-            .min(),
-        found => found.single().map(|found| found.timestamp()),
-    }
+        LocalResult::Ambiguous(one, other) => {
+            [one, other].into_iter().filter(|found| found.with_timezone(zone).naive_local() == time).collect()
+        }
+        found => Vec::from_iter(found.single()),
+    };
+    let mut found: Vec<_> = found.iter().map(DateTime::fixed_offset).collect();
+    found.sort();
+    found
 }
 
 fn local(time: NaiveDateTime) -> Result<i64, String> {
     seconds_in(&Local, time)
         .ok_or_else(|| format!("{time} does not exist in this time zone: the clocks are set forward then"))
+}
+
+/// Like `local`, unless the clock shows `time` twice.
+fn only(time: NaiveDateTime) -> Result<i64, String> {
+    match instants_in(&Local, time)[..] {
+        [first, second] => Err(format!(
+            "{time} is ambiguous in this time zone, because the clocks are set back then: write {} or {}",
+            first.to_rfc3339(),
+            second.to_rfc3339()
+        )),
+        _ => local(time),
+    }
 }
 
 /// The beginning of a day, which is later than midnight if clocks are set forward then.
@@ -156,6 +208,8 @@ mod tests {
         assert_eq!(days("2026-12-01T06:00:30"), pair("2026-12-01 06:00:30", "2026-12-01 06:00:30"));
         assert_eq!(days("yesterday 23:15"), pair("2026-12-16 23:15:00", "2026-12-16 23:15:59"));
         assert_eq!(days("2 hours ago"), pair("2026-12-17 10:00:00", "2026-12-17 10:00:00"));
+        assert_eq!(days("12:30"), pair("2026-12-17 12:30:00", "2026-12-17 12:30:59"));
+        assert_eq!(days("14:06:59.5"), pair("2026-12-16 14:06:59", "2026-12-16 14:06:59"));
         let zoned = parse("1970-01-01T01:00:00.5+01:00", now()).unwrap();
         assert_eq!(zoned.first, Timestamp { seconds: 0, nanos: 500_000_000 });
     }
@@ -176,7 +230,6 @@ mod tests {
             "99999999999999999999 days ago",
             "999999999999 weeks ago",
             "2026-12-01 25:00",
-            "06:00",
             "2 hours ago 06:00",
         ] {
             assert!(parse(text, now()).is_err(), "{text}");

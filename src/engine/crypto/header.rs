@@ -24,6 +24,15 @@ const VERSION_LINE: &str = "age-encryption.org/v1\n";
 
 /// Writes header and nonce for one X25519 recipient; always `X25519_HEADER_LEN` bytes.
 pub(crate) fn write_x25519(recipient: &Recipient, out: &mut Vec<u8>) -> Result<PayloadKey, CryptoError> {
+    write_with_nonce(recipient, out, |_| random_bytes())
+}
+
+/// The same, with the nonce that `nonce_of` makes from the header, which is different each time.
+pub(crate) fn write_with_nonce(
+    recipient: &Recipient,
+    out: &mut Vec<u8>,
+    nonce_of: impl FnOnce(&[u8]) -> [u8; NONCE_LEN],
+) -> Result<PayloadKey, CryptoError> {
     use age::Recipient as _;
     let mut raw_key = random_bytes::<16>();
     let file_key = FileKey::new(Box::new(raw_key));
@@ -41,7 +50,7 @@ pub(crate) fn write_x25519(recipient: &Recipient, out: &mut Vec<u8>) -> Result<P
     let mac_key = hkdf_sha256(&[], file_key.expose_secret(), b"header");
     let mac = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, mac_key.expose()), &out[start..]);
     out.extend_from_slice(format!(" {}\n", BASE64.encode(mac.as_ref())).as_bytes());
-    let nonce = random_bytes::<NONCE_LEN>();
+    let nonce = nonce_of(&out[start..]);
     out.extend_from_slice(&nonce);
     Ok(PayloadKey::derive(file_key.expose_secret(), &nonce))
 }

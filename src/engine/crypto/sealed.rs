@@ -38,6 +38,28 @@ pub fn seal_in_place(recipient: &Recipient, mut object: Vec<u8>) -> Result<Vec<u
     Ok(object)
 }
 
+/// Like [`seal_in_place`], with a mark that all who have the secret `mark` can verify, without opening the
+/// object. The mark is the payload's nonce: a keyed hash of the header, and so as unpredictable as a random one.
+pub fn seal_marked(
+    recipient: &Recipient,
+    mut object: Vec<u8>,
+    mark: &[u8; 32],
+) -> Result<Vec<u8>, CryptoError> {
+    let mut header = Vec::new();
+    header::write_with_nonce(recipient, &mut header, |text| nonce_of(mark, text))?.seal(&header, &mut object);
+    Ok(object)
+}
+
+/// True if the object that begins with `start` was sealed with `mark`.
+pub fn is_marked(start: &[u8], mark: &[u8; 32]) -> bool {
+    let parts = start.get(..X25519_HEADER_LEN).and_then(<[u8]>::split_last_chunk);
+    parts.is_some_and(|(text, nonce)| nonce_of(mark, text) == *nonce)
+}
+
+fn nonce_of(mark: &[u8; 32], header: &[u8]) -> [u8; 16] {
+    blake3::keyed_hash(mark, header).as_bytes().as_chunks().0[0]
+}
+
 /// The whole plaintext of a sealed object.
 pub fn open(identities: &[Identity], sealed: &[u8]) -> Result<Vec<u8>, CryptoError> {
     let header = open_header(identities, sealed)?;

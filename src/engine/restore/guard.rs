@@ -130,6 +130,11 @@ impl Protected {
         Ok(())
     }
 
+    /// The repository, if any, that would move or vanish with the contents of `place`.
+    pub fn store_inside(&self, place: &Path) -> Option<PathBuf> {
+        self.all_stores().into_iter().find(|store| store.exists() && is_inside(store, place))
+    }
+
     /// The directories of all repositories, and the parts of them that are mounted elsewhere.
     pub(super) fn all_stores(&self) -> Vec<PathBuf> {
         with_parts(&[&self.stores[..], &self.other_stores[..]].concat())

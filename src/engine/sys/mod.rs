@@ -30,6 +30,7 @@ pub mod meta;
 pub mod mounts;
 pub mod namespace;
 mod open;
+pub mod owner;
 pub mod parallel;
 pub mod path;
 pub mod patience;

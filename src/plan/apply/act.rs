@@ -104,6 +104,9 @@ impl Shared<'_> {
                 }
                 self.sync(action)?;
             }
+            Operation::Recover(_) => {
+                return Err(StepError::failed("only the load of a database recovers it".into()));
+            }
             Operation::Attach(target) => self.attach(target)?,
             Operation::WriteFile { root, path, contents, mode } => {
                 if let Some((directory, name)) = place_of_file(root, path, true)? {
@@ -132,14 +135,19 @@ impl Shared<'_> {
         if in_doubt && self.needs_decision(step, action) {
             return if loader.is_done(action, &runner)? { Ok(Completion::Already) } else { Err(doubt(step)) };
         }
-        match loader.execute(action, &runner)? {
+        let flaw = match loader.execute(action, &runner)? {
             Loaded::Before => return Ok(Completion::Already),
-            Loaded::Now => {}
-            Loaded::Flawed(errors) => {
-                context.operator.note(&format!("{}: accepted with errors: {errors}", step.id));
-                lock(&self.incomplete).insert(step.id.clone());
-                self.note(&Line::Incomplete { step: step.id.clone(), entries: 1 })?;
+            Loaded::Now => None,
+            Loaded::Flawed(errors) => Some(format!("accepted with errors: {errors}")),
+            Loaded::Recovered(recovered) => {
+                recovered.advice().for_each(|line| context.operator.note(&format!("{}: {line}", step.id)));
+                recovered.flaw
             }
+        };
+        if let Some(flaw) = flaw {
+            context.operator.note(&format!("{}: {flaw}", step.id));
+            lock(&self.incomplete).insert(step.id.clone());
+            self.note(&Line::Incomplete { step: step.id.clone(), entries: 1 })?;
         }
         self.sync(action)?;
         Ok(Completion::Now)

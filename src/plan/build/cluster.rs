@@ -3,15 +3,17 @@
 use std::path::Path;
 
 use crate::base::error_kind::chain;
-use crate::database::restore::{Recovery, Target};
+use crate::browse::reading::Reading;
+use crate::database::restore::Target;
 use crate::database::throwaway::Throwaway;
 use crate::plan::build::Context;
 use crate::plan::build::component::ComponentContext;
 use crate::plan::error::PlanError;
 use crate::plan::files::reading;
-use crate::plan::recovery::{Wanted, base_of, settle};
+use crate::plan::recovery::{Wanted, base_of, earlier, expect_newest_cluster, settle};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
+use crate::repo::snapshot::choose::SnapshotList;
 use crate::repo::snapshot::engine::Engine;
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::locate::Stop;
@@ -31,7 +33,13 @@ pub fn expect_one<'a>(
         (None, _) if component.timeline.is_some() => Err(own.fault("`timeline` needs `at`")),
         (Some(_), _) if count == 0 => Err(own.fault("`at` needs a base backup of PostgreSQL")),
         (_, Some(_)) if count != 1 => Err(own.fault("`to` needs exactly one base backup of PostgreSQL")),
-        _ => Ok(()),
+        _ if count != 1 && !(component.map.is_empty() && component.settings.is_empty()) => {
+            Err(own.fault("`map` and `settings` need exactly one base backup of PostgreSQL"))
+        }
+        _ => match component.map.values().find(|to| !to.starts_with('/')) {
+            Some(to) => Err(own.fault(format!("`map`: {to:?} is not an absolute path"))),
+            None => Ok(()),
+        },
     }
 }
 
@@ -52,6 +60,16 @@ pub fn aim(
         target.path = dir.map(|dir| format!("{}{dir}", own.root.trim_end_matches('/')));
         (target.bin_dir, target.run_as) = (component.bin_dir.clone(), component.run_as.clone());
     }
+    let below_root =
+        |(from, to): (&String, &String)| (from.clone(), format!("{}{to}", own.root.trim_end_matches('/')));
+    target.cluster.map = component.map.iter().filter(|_| server.is_none()).map(below_root).collect();
+    target.cluster.settings = component.settings.clone();
+    let is_same_place =
+        original.zip(target.path.as_ref()).is_some_and(|(one, it)| Path::new(one) == Path::new(it));
+    // A rescue turns this machine into the snapshot's host.
+    let is_same_host = context.file.is_compared || context.own_hosts.contains(&snapshot.host);
+    target.cluster.succeeds_original = is_same_place && is_same_host;
+    target.run_as = target.run_as.or(server.map(|server| server.account.clone()));
     let Some(at) = &component.at else { return Ok(target) };
     let moment = Moment::parse(at, context.now).map_err(|why| own.fault(format!("`at`: {why}")))?;
     let stop = stop(context, snapshot, dump, Wanted { target: moment, timeline: component.timeline });
@@ -59,13 +77,8 @@ pub fn aim(
         WalError::Interrupted => PlanError::Interrupted,
         error => own.fault(chain(&error)),
     })?;
-    let is_same_place =
-        original.zip(target.path.as_ref()).is_some_and(|(one, it)| Path::new(one) == Path::new(it));
-    // A rescue turns this machine into the snapshot's host.
-    let is_same_host = context.file.is_compared || context.own_hosts.contains(&snapshot.host);
-    let sandbox = server.map(|server| (server.account.clone(), format!("{}.recovery", server.directory())));
-    let recovery = Recovery { stop, succeeds_original: is_same_place && is_same_host, sandbox };
-    Ok(Target { recovery: Some(recovery), ..target })
+    target.cluster.stop = Some(stop);
+    Ok(target)
 }
 
 fn stop(
@@ -74,7 +87,15 @@ fn stop(
     dump: &Attachment,
     wanted: Wanted,
 ) -> Result<Stop, WalError> {
-    let (reading, bases) = (reading(context.indexed, context.interrupt), [base_of(snapshot, dump)?]);
+    let reading = Reading { monitor: context.monitor, ..reading(context.indexed, context.interrupt) };
+    let bases = [base_of(snapshot, dump)?];
+    // Nobody has chosen the snapshot of a rescue.
+    if context.file.is_compared && wanted.target == Moment::Latest {
+        let repository = context.indexed.repository();
+        let all = SnapshotList::read(repository.client(), repository.keyring());
+        all.iter()
+            .try_for_each(|all| expect_newest_cluster(&reading, &earlier(all, &bases[0]), &bases[0]))?;
+    }
     let find = |wanted: &Wanted| settle(&reading, context.safeguards, &bases, wanted).map(|(_, stop)| stop);
     match find(&wanted) {
         // A rescue takes the newest that there is before its time.

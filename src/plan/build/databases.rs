@@ -126,7 +126,7 @@ fn server(
         );
     }
     let (name, root) = (dump.name.clone(), component_context.root.to_owned());
-    let wants_image = engine != Engine::PostgresBase && component_context.component.bin_dir.is_none();
+    let wants_image = component_context.component.bin_dir.is_none();
     if let Some(image) = wants_image.then(|| Image::of(dump)).flatten() {
         let account = component_context.component.run_as.clone().unwrap_or_else(|| account.to_owned());
         let bin_dir = dump.details.get("bin_dir").cloned();

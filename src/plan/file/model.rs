@@ -256,6 +256,8 @@ pub struct Component {
     pub restored: Vec<String>,
     pub at: Option<String>,
     pub timeline: Option<u32>,
+    pub map: BTreeMap<String, String>,
+    pub settings: BTreeMap<String, String>,
     pub run: Option<Words>,
     pub check: Option<Words>,
     pub repeat: bool,

@@ -94,7 +94,7 @@ fn component_keys(component: &Component) -> Keys {
         kind, needs, group, order, snapshot, rto, rpo, on_failure, retries, retry_delay, time_limit, cleanup,
         paths, from, to, only, exclude, overwrite, delete, owners, untrusted, allow_devices, allow_setuid,
         read_back, method, databases, r#as, tables, accept, bin_dir, run_as, inside, user, environment, input,
-        secret, repeat, volatile, check, run, at, timeline;
+        secret, repeat, volatile, check, run, at, timeline, map, settings;
         verify, sample, resumes, restored
     })
 }

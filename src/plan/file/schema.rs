@@ -241,6 +241,12 @@ const DATABASES: &[Field] = &[
     ),
     field("timeline", Kind::Integer(1, 4_294_967_295), "With `at`: the timeline to follow."),
     field("to", PATH, "The data directory for a base backup (default with `at`: the original one)."),
+    field(
+        "map",
+        Kind::Map,
+        "For a base backup: other directories for `pg_wal`, and for tablespaces by name or location.",
+    ),
+    field("settings", Kind::Map, "For a base backup: settings of PostgreSQL for the replay and the result."),
     field("bin_dir", PATH, "The directory of a sandbox server's programs, if not in the usual places."),
     field("run_as", NAME, "The account of a sandbox's servers (default: `postgres`, `mysql` or `nobody`)."),
 ];

@@ -14,7 +14,7 @@ pub fn text(path: &Path) -> &str {
 }
 
 /// The programs of the system's PostgreSQL, or of the version that `variable` names.
-fn programs(variable: Option<&str>) -> Option<PathBuf> {
+pub fn programs(variable: Option<&str>) -> Option<PathBuf> {
     let Some(variable) = variable else {
         let is_there = are_there(&["initdb", "postgres", "psql", "pg_basebackup"]);
         return is_there
@@ -61,7 +61,7 @@ impl Cluster {
             "--no-sync",
             "--locale=C",
         ]);
-        initdb.arg("--wal-segsize=1").current_dir(&dir);
+        initdb.args(["--wal-segsize=1", "--data-checksums"]).current_dir(&dir);
         succeed(initdb);
         let job = format!(
             "[[job.db.database]]\nname = 'main'\nengine = 'postgres'\npoint_in_time = '{window}'\n\

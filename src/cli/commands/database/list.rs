@@ -7,6 +7,7 @@ use crate::cli::commands::database::databases_of;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
 use crate::cli::values::parse_snapshot;
+use crate::database::cluster::CONFIGURATION;
 use crate::database::manifest;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::choose::name::SnapshotName;
@@ -48,7 +49,7 @@ pub fn run(args: &ListArgs, context: &Context) -> CommandResult {
         let files: Vec<&str> = database
             .files
             .iter()
-            .filter(|file| file.role != manifest::ROLE)
+            .filter(|file| file.role != manifest::ROLE && file.role != CONFIGURATION)
             .map(|file| file.path.as_str())
             .collect();
         let fault = database.fault.as_ref().map(|why| format!(" (incomplete: {why})")).unwrap_or_default();

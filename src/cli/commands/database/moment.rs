@@ -1,4 +1,4 @@
-//! `database restore --at`: chooses the base backup for a point in time, and tells what was reached.
+//! `database restore` of a base backup: chooses the one for a point in time, and tells what was reached.
 
 use std::path::Path;
 
@@ -10,22 +10,28 @@ use crate::cli::choosing::own_hosts;
 use crate::cli::context::Context;
 use crate::cli::exit::Failure;
 use crate::cli::locks;
-use crate::database::restore::{Recovery, Target};
+use crate::database::cluster::recover::Recovered;
+use crate::database::manifest::Manifest;
+use crate::database::restore::{ClusterRequest, Target};
 use crate::plan::recovery::{self, Wanted};
 use crate::plan::safeguards::Safeguards;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
 use crate::repo::snapshot::choose::SnapshotList;
-use crate::repo::wal::base::{Base, has_window};
+use crate::repo::snapshot::engine::Engine;
+use crate::repo::wal::base::has_window;
+use crate::repo::wal::local::{marked, passed, unfinished_commits};
 use crate::repo::wal::locate::{Commit, Stop};
-use crate::repo::wal::log::Log;
+use crate::repo::wal::log::is_stored;
 use crate::repo::wal::name::Lsn;
-use crate::repo::wal::push::marked;
+
 use crate::repo::wal::target::Target as Moment;
+use crate::repo::wal::target::exact;
 use crate::sys::clock::SystemClock;
+use crate::sys::file::absolute;
 use crate::text::escape;
 
-/// The options of a recovery to a point in time.
+/// The options for a base backup of PostgreSQL.
 #[derive(Clone, Debug, clap::Args)]
 pub struct MomentArgs {
     /// Recover a PostgreSQL cluster to a time, `latest`, a position in its log, or a restore point
@@ -39,6 +45,32 @@ pub struct MomentArgs {
     /// Follow this timeline, not the one that was in use at the target
     #[arg(long, value_name = "N", requires = "at", value_parser = clap::value_parser!(u32).range(1..))]
     pub timeline: Option<u32>,
+
+    /// With --replace: write only what differs into the cluster that is there, which is not kept
+    ///
+    /// That needs no room for a second cluster.
+    #[arg(long, requires = "replace")]
+    pub delta: bool,
+
+    /// Build a replica, which has all that was archived and then follows the primary
+    #[arg(long, conflicts_with = "at")]
+    pub standby: bool,
+
+    /// Put a tablespace, by its name or location, or pg_wal into DIR; may be given several times
+    ///
+    /// By default they go where they were; for another data directory than the original, into that.
+    #[arg(long, value_name = "PLACE=DIR", value_parser = parse_pair)]
+    pub map: Vec<(String, String)>,
+
+    /// A setting of PostgreSQL for the replay and the recovered cluster; may be given several times
+    #[arg(long, value_name = "NAME=VALUE", value_parser = parse_pair)]
+    pub set: Vec<(String, String)>,
+}
+
+fn parse_pair(text: &str) -> Result<(String, String), String> {
+    let (name, value) =
+        text.split_once('=').filter(|(name, _)| !name.is_empty()).ok_or("write a name, `=` and a value")?;
+    Ok((name.trim().to_owned(), value.to_owned()))
 }
 
 fn parse_moment(text: &str) -> Result<Moment, String> {
@@ -56,14 +88,18 @@ pub struct Reached {
 }
 
 impl Reached {
-    pub fn of(recovery: &Recovery) -> Self {
-        let Stop { stretch, last, segments, .. } = &recovery.stop;
-        let (timeline, position, archives) = (stretch.timeline, stretch.to, recovery.succeeds_original);
-        Self { timeline, position, segments: *segments, last_transaction: *last, archives }
+    pub fn of(request: &ClusterRequest) -> Option<Self> {
+        let Stop { stretch, last, segments, .. } = request.stop.as_ref()?;
+        let (timeline, position, archives) = (stretch.timeline, stretch.to, request.succeeds_original);
+        Some(Self { timeline, position, segments: *segments, last_transaction: *last, archives })
     }
 }
 
 impl MomentArgs {
+    /// True if these options ask for a restore, even without the name of a dump.
+    pub fn is_given(&self) -> bool {
+        self.at.is_some() || self.standby
+    }
     /// The snapshot to start from, and where to stop; `None` without `--at`. Unless `is_pinned`, earlier
     /// backups of `dump` may take the place of `snapshot`.
     pub fn settle(
@@ -73,20 +109,17 @@ impl MomentArgs {
         (snapshot, dump): (&Snapshot, &Attachment),
         is_pinned: bool,
     ) -> Result<Option<(Snapshot, Stop)>, Failure> {
-        let Some(target) = self.at.clone() else { return Ok(None) };
+        let follows = (self.standby && has_window(dump)).then_some(Moment::Latest);
+        let Some(target) = self.at.clone().or(follows) else { return Ok(None) };
         let named = recovery::base_of(snapshot, dump)?;
         let repository = reading.repository.repository();
-        let all = if is_pinned {
-            Vec::new()
-        } else {
-            SnapshotList::read(repository.client(), repository.keyring())?.snapshots
-        };
-        let mut bases = Base::all(&all);
-        bases.retain(|base| {
-            let is_kin = base.snapshot.host == snapshot.host
-                || base.system == named.system && base.circle == named.circle;
-            is_kin && base.attachment.name == dump.name && base.finished < named.finished
-        });
+        let all = (!is_pinned)
+            .then(|| SnapshotList::read(repository.client(), repository.keyring()))
+            .transpose()?;
+        let mut bases = all.as_ref().map(|all| recovery::earlier(all, &named)).unwrap_or_default();
+        if target == Moment::Latest {
+            recovery::expect_newest_cluster(reading, &bases, &named)?;
+        }
         bases.push(named);
         // An upgrade, or a restore from a dump, has made another cluster under the same name.
         let then = bases.iter().rfind(|base| matches!(target, Moment::Time(time) if base.finished <= time));
@@ -103,72 +136,109 @@ impl MomentArgs {
         &self,
         reading: &Reading<'_>,
         target: &Target,
-        dump: &Attachment,
+        (dump, manifest): (&Attachment, Option<&Manifest>),
         context: &Context,
     ) -> Result<(), Failure> {
-        let Some(recovery) = target.recovery.as_ref().filter(|_| self.at == Some(Moment::Latest)) else {
+        let Some(Stop { stretch, .. }) =
+            target.cluster.stop.as_ref().filter(|_| self.at == Some(Moment::Latest))
+        else {
             return Ok(());
         };
-        let stretch = &recovery.stop.stretch;
+
         locks::tell_of_hidden_log(context, reading.repository.repository(), [stretch.system].into());
         let Some(data) = dump.details.get("data_directory") else { return Ok(()) };
-        let from = (stretch.timeline, stretch.to);
-        let later = marked(Path::new(data), stretch.system, from, &[".ready", ".done"]);
-        // Those of a later timeline are no part of one that was asked for.
-        let own = format!("{:08X}", stretch.timeline);
-        let Some(first) = later.iter().find(|name| self.timeline.is_none() || name.starts_with(&own)) else {
-            return Ok(());
-        };
-        if Log::load(reading.repository.repository(), stretch.system)?.has(first) {
-            return Ok(());
+        let (data, from) = (Path::new(data), (stretch.timeline, stretch.to));
+        // The log may have outlived the data directory.
+        let layout = manifest.and_then(|manifest| manifest.cluster.as_ref());
+        let apart = layout
+            .and_then(|layout| layout.outside(layout.log.as_ref()?))
+            .filter(|_| !data.join("pg_wal").exists());
+        let dir = apart.unwrap_or_else(|| data.join("pg_wal"));
+        let later = marked(&dir, stretch.system, from, &[".ready", ".done"]).into_iter();
+        // A standby has what its primary has yet to archive. A later timeline is no part of one that was asked for.
+        let (own, is_standby) = (format!("{:08X}", stretch.timeline), data.join("standby.signal").exists());
+        let mut later =
+            later.filter(|name| !is_standby && (self.timeline.is_none() || name.starts_with(&own)));
+        let push =
+            |name: &str| format!("`lifeboat wal push {}`", escape::shell(&dir.join(name).to_string_lossy()));
+        let is_stored = |name: &str| is_stored(reading.repository.repository(), stretch.system, name);
+        let place = escape::path(&dir);
+        if let Some(first) = later.next() {
+            if is_stored(&first)? {
+                return Ok(());
+            }
+            let text = format!("{place} has the segment {first}, which the repository lacks");
+            if target.replace {
+                let hint = format!(
+                    "store it with {}, and repeat this; `--at {}` does without it",
+                    push(&first),
+                    stretch.to
+                );
+                return Err(Failure::usage(text).hint(hint));
+            }
+            context.output.warning(&format!("{text}; {} stores it for a later recovery", push(&first)));
+        } else if let Some((name, last)) =
+            unfinished_commits(&dir, stretch.system, from).filter(|_| target.replace)
+        {
+            context.output.warning(&format!(
+                "{place} has transactions until {} that were never archived, and are left out; a recovery has them \
+                 after `lifeboat wal push` of the old cluster's {name}",
+                exact(last)
+            ));
+        } else if let Some(name) = passed(data, stretch.system, from).filter(|_| !is_standby)
+            && !is_stored(&name)?
+        {
+            let data = escape::path(data);
+            context.output.warning(&format!(
+                "the cluster in {data} has gone on at least to {name}, which was never archived"
+            ));
         }
-        let text = format!("the cluster in {data} has the segment {first}, which the repository lacks");
-        let push = format!("`lifeboat wal push {}`", escape::shell(&format!("{data}/pg_wal/{first}")));
-        if target.replace {
-            let hint =
-                format!("store it with {push}, and repeat this; `--at {}` does without it", stretch.to);
-            return Err(Failure::usage(text).hint(hint));
-        }
-        context.output.warning(&format!("{text}; {push} stores it for a later recovery"));
         Ok(())
     }
-}
 
-/// Adds the recovery to `stop` to `target`.
-pub fn aim(
-    target: Target,
-    stop: Option<Stop>,
-    (snapshot, dump): (&Snapshot, &Attachment),
-    context: &Context,
-) -> Result<Target, Failure> {
-    let Some(stop) = stop else { return Ok(target) };
-    let original = dump.details.get("data_directory");
-    let path = target.path.as_ref().or(original).cloned();
-    let is_same_place =
-        original.zip(path.as_ref()).is_some_and(|(one, other)| Path::new(one) == Path::new(other));
-    let succeeds_original = is_same_place && own_hosts(context)?.contains(&snapshot.host);
-    Ok(Target { path, recovery: Some(Recovery { stop, succeeds_original, sandbox: None }), ..target })
-}
-
-/// Says what is left to do after the base backup `dump` was restored to `target`.
-pub fn advise(target: &Target, dump: &Attachment, context: &Context) {
-    let Some(dir) = target.path.as_deref().filter(|_| has_window(dump) || target.recovery.is_some()) else {
-        return;
-    };
-    let start = format!("start a server on it, as with `pg_ctl -D {} start`", escape::shell(dir));
-    let mut text = match &target.recovery {
-        Some(recovery) if recovery.succeeds_original => format!("{start}; then make a backup"),
-        Some(_) => format!(
-            "{start}. It does not archive; if it is to take the place of the original, run `lifeboat wal \
-             setup --apply`, and make a backup"
-        ),
-        None => "this is the state of the backup itself, with archiving off; `--at latest` adds all that \
-                 was archived since"
-            .to_owned(),
-    };
-    let numbered = (1..).map(|number| format!("{}.replaced-{number}", dir.trim_end_matches('/')));
-    if let Some(aside) = numbered.take_while(|aside| Path::new(aside).exists()).last() {
-        text += &format!("\nthe cluster that was there before is kept in {}", escape::shell(&aside));
+    /// Adds these options, and the recovery to `stop`, to `target`.
+    pub fn aim(
+        &self,
+        target: Target,
+        stop: Option<Stop>,
+        (snapshot, dump): (&Snapshot, &Attachment),
+        context: &Context,
+    ) -> Result<Target, Failure> {
+        let original =
+            dump.details.get("data_directory").filter(|_| dump.engine() == Some(Engine::PostgresBase));
+        let path = target.path.as_ref().or(original.filter(|_| stop.is_some() || self.standby)).cloned();
+        let real = |path: &String| Path::new(path).canonicalize().unwrap_or_else(|_| path.into());
+        let is_same_place = original.zip(path.as_ref()).is_some_and(|(one, other)| real(one) == real(other));
+        if let Some((place, _)) = self.map.iter().find(|(_, dir)| dir.is_empty()) {
+            return Err(Failure::usage(format!("--map {place}= names no directory")));
+        }
+        let place =
+            |(place, dir): &(String, String)| (place.clone(), absolute(dir).to_string_lossy().into_owned());
+        let cluster = ClusterRequest {
+            stop,
+            succeeds_original: is_same_place && own_hosts(context)?.contains(&snapshot.host),
+            is_standby: self.standby,
+            is_delta: self.delta,
+            map: self.map.iter().map(place).collect(),
+            settings: self.set.iter().cloned().collect(),
+        };
+        Ok(Target { path, cluster, ..target })
     }
-    context.output.note(&text);
+}
+
+/// Says what is left to do after the base backup `dump` was restored.
+pub fn advise(request: &ClusterRequest, recovered: &Recovered, dump: &Attachment, context: &Context) {
+    let next = match &request.stop {
+        _ if request.is_standby => None,
+        Some(_) if request.succeeds_original => Some("make a backup once the server runs"),
+        Some(_) => Some(
+            "it does not archive; if it is to take the place of the original, run `lifeboat wal setup --apply`, and \
+             make a backup",
+        ),
+        None => has_window(dump).then_some(
+            "this is the state of the backup itself, with archiving off; `--at latest` adds all that was archived since",
+        ),
+    };
+    let lines: Vec<String> = next.map(str::to_owned).into_iter().chain(recovered.advice()).collect();
+    context.output.note(&escape::lines(&lines.join("\n")));
 }

@@ -8,6 +8,7 @@ use serde::Serialize;
 use crate::cli::commands::database::moment::Reached;
 use crate::cli::context::Context;
 use crate::cli::exit::{CommandResult, Outcome};
+use crate::database::cluster::recover::Recovered;
 use crate::database::manifest::Manifest;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::Attachment;
@@ -36,6 +37,8 @@ pub struct ActionRow<'a> {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub accepted: Option<String>,
     #[serde(skip)]
+    pub cluster: Option<Recovered>,
+    #[serde(skip)]
     compares_contents: bool,
 }
 
@@ -45,6 +48,7 @@ pub fn row_of<'a>(action: &'a Action, snapshot: &str) -> ActionRow<'a> {
         Operation::Run { commands } => {
             commands.iter().map(|command| command.display_with(snapshot)).collect()
         }
+        Operation::Recover(recovery) => recovery.outline(),
         _ => Vec::new(),
     };
     ActionRow {
@@ -56,6 +60,7 @@ pub fn row_of<'a>(action: &'a Action, snapshot: &str) -> ActionRow<'a> {
         was_done: false,
         failed: None,
         accepted: None,
+        cluster: None,
         compares_contents: action.compares_contents(),
     }
 }
@@ -71,8 +76,8 @@ pub fn show(
     let not_compared = not_compared(attachment, manifest, &actions);
     if context.output.json {
         let (schema, name) = ("lifeboat.database-restore/1", &attachment.name);
-        let document =
-            object! { schema, snapshot: snapshot.id, name, dry_run, actions, not_compared, recovery };
+        let cluster = actions.iter().find_map(|action| action.cluster.clone());
+        let document = object! { schema, snapshot: snapshot.id, name, dry_run, actions, not_compared, recovery, cluster };
         return context.output.document(&document);
     }
     let mut text = String::new();

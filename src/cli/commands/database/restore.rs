@@ -32,8 +32,9 @@ use crate::repo::snapshot::choose::describe;
 use crate::repo::snapshot::choose::name::{Base, SnapshotName};
 use crate::repo::snapshot::engine::Engine;
 use crate::sys::file::absolute;
-use crate::system::action::Action;
+use crate::system::action::recovery::Occupant;
 use crate::system::action::task::{Cause, Task};
+use crate::system::action::{Action, Operation};
 use crate::system::container::inside::Inside;
 use crate::text::escape;
 
@@ -54,6 +55,8 @@ const MANIFEST_MAX_BYTES: u64 = 64 << 20;
     "lifeboat database restore latest main --only shop --table orders": "Bring back a table that was dropped.",
     "lifeboat database restore cluster --at 14:06:59 --to /var/lib/postgresql/15/then":
         "Recover a PostgreSQL cluster to that second, in a new directory.",
+    "lifeboat database restore cluster --at 14:06:59 --replace --delta":
+        "Take the stopped cluster itself back, and write only what differs.",
     "lifeboat database restore latest app --to /srv/app/restored.db": "Make a SQLite file.",
     "lifeboat restore latest:/.lifeboat/databases/main --target dumps":
         "Only fetch the plain dumps; manifest.json has the commands that load them.",
@@ -187,8 +190,9 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
     if let Some(failure) = &unread {
         context.output.warn(&format!("nothing can be compared: {}", escape::lines(failure.message())));
     }
-    let target = moment::aim(target(args, &snapshot, attachment)?, stop, (&snapshot, attachment), context)?;
-    args.moment.mind_later_segments(&reading, &target, attachment, context)?;
+    let target =
+        args.moment.aim(target(args, &snapshot, attachment)?, stop, (&snapshot, attachment), context)?;
+    args.moment.mind_later_segments(&reading, &target, (attachment, manifest.as_ref()), context)?;
     let actions = restore::actions(attachment, manifest.as_ref(), &target)
         .map_err(|error| Failure::of(ErrorKind::Usage, &error))?;
     let id = snapshot.id.short();
@@ -226,14 +230,16 @@ pub fn run(args: &RestoreArgs, context: &Context) -> CommandResult {
         for errors in &accepted {
             context.output.warn(&format!("accepted with errors: {}", escape::lines(errors)));
         }
-        is_whole = failures.is_empty() && accepted.is_empty();
+        let flaw = rows.iter().find_map(|row| row.cluster.as_ref()?.flaw.as_ref());
+        flaw.iter().for_each(|flaw| context.output.warn(&escape::lines(flaw)));
+        is_whole = failures.is_empty() && accepted.is_empty() && flaw.is_none();
     }
     opened.finish();
-    let reached = target.recovery.as_ref().map(Reached::of);
+    let (reached, cluster) = (Reached::of(&target.cluster), rows.iter().find_map(|row| row.cluster.clone()));
     let shown =
         report::show(context, &snapshot, (attachment, manifest.as_ref()), rows, reached, args.dry_run)?;
-    if !args.dry_run {
-        moment::advise(&target, attachment, context);
+    if let Some(recovered) = &cluster {
+        moment::advise(&target.cluster, recovered, attachment, context);
     }
     let is_whole = is_whole && attachment.fault.is_none();
     Ok(if is_whole && unread.is_none() { shown } else { Outcome::Told(ErrorKind::Partial) })
@@ -300,8 +306,10 @@ impl Loading<'_> {
                 Ok(loaded) => {
                     let was_done = loaded == Loaded::Before;
                     (rows.was_done, rows.duration_seconds) = (was_done, Some(begun.elapsed().as_secs_f64()));
-                    if let Loaded::Flawed(errors) = loaded {
-                        rows.accepted = Some(errors);
+                    match loaded {
+                        Loaded::Flawed(errors) => rows.accepted = Some(errors),
+                        Loaded::Recovered(cluster) => rows.cluster = Some(*cluster),
+                        Loaded::Now | Loaded::Before => {}
                     }
                     done.insert(&action.id);
                 }
@@ -351,7 +359,7 @@ impl RestoreArgs {
     fn wanted(&self) -> Result<Option<(SnapshotName, Option<&str>)>, Failure> {
         let (first, second) = (self.snapshot.as_deref(), self.name.as_deref());
         let Some(first) = first else {
-            return Ok(self.moment.at.as_ref().map(|_| (SnapshotName::LATEST, None)));
+            return Ok(self.moment.is_given().then_some((SnapshotName::LATEST, None)));
         };
         match (parse_snapshot(first), second) {
             (Ok(name), dump) => Ok(Some((name, dump))),
@@ -394,7 +402,7 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Opt
     }
     if engine == Some(Engine::Postgres) && failure.message().contains(" does not exist\n") {
         let why =
-            "a function may refer to an object without its schema: `lifeboat man databases` says how to load";
+            "a function may refer to an object without its schema: `lifeboat man postgres` says how to load";
         return Some(format!("{why} such a database"));
     }
     if matches!(engine, Some(Engine::Mysql | Engine::Mariadb)) && failure.message().contains(" denied") {
@@ -413,6 +421,13 @@ fn hint(attachment: &Attachment, failure: &Failure, cause: Option<Cause>) -> Opt
 fn next(action: &Action) -> String {
     if action.task().is_some_and(restore::touches_nothing) {
         return "the existing data are unchanged; the same command continues where this one ended".into();
+    }
+    match &action.operation {
+        Operation::Recover(recovery) if recovery.occupant == Occupant::Overwrite => {
+            return "if the delta has begun, no server starts there until this command has succeeded".into();
+        }
+        Operation::Recover(_) => return "a cluster that was there is unchanged".into(),
+        _ => {}
     }
     "earlier steps are not undone; --dry-run shows all commands".into()
 }

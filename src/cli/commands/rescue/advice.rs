@@ -5,6 +5,7 @@ use std::io;
 use std::path::Path;
 
 use crate::base::monitor::Silent;
+use crate::base::time::Timestamp;
 use crate::browse::cat::cat;
 use crate::browse::path::SnapPath;
 use crate::browse::reading::{Reading, root_of};
@@ -21,6 +22,7 @@ use crate::repo::snapshot::choose::{SnapshotList, series};
 use crate::repo::snapshot::engine::Engine;
 use crate::repo::tree::EntryKind;
 use crate::repo::wal::base::has_window;
+use crate::repo::wal::target::exact;
 use crate::rescue::record::{Finding, Problem, Rehearsal, Subject, Verdict};
 use crate::rescue::used::file_of;
 use crate::rescue::whole::name_of;
@@ -55,10 +57,13 @@ pub fn annotate(job: &mut Rehearsal, snapshot_list: &SnapshotList) {
 /// Prints commands for everything that could not be restored or compared completely.
 pub fn next(
     drill: &Drill,
+    before: Option<Timestamp>,
     snapshot_list: &SnapshotList,
     context: &Context,
     indexed: &IndexedRepository,
 ) -> Result<(), Failure> {
+    // What follows `--before` is what the user wants to be rid of.
+    let at = format!(" --at {}", shell(&before.map_or("latest".into(), exact)));
     let interrupt = context.interrupt()?;
     let reading = Reading { repository: indexed, monitor: &Silent, interrupt, threads: 1 };
     let mut files: BTreeMap<(String, &str), BTreeSet<String>> = BTreeMap::new();
@@ -70,7 +75,7 @@ pub fn next(
                 // A database exists at the destination, so nothing is missing.
                 (Subject::Other, _) | (_, Problem::Tablespaces | Problem::Taken(_)) => {}
                 (Subject::Dump(name), problem) => {
-                    databases.extend(loading(job, name, problem, snapshot_list))
+                    databases.extend(loading(job, name, problem, &at, snapshot_list))
                 }
                 (Subject::Path(path), Problem::ServerFiles) => {
                     let (what, place) = (shell_path(path), shell_path(&file_of(&job.target, path)));
@@ -104,12 +109,18 @@ pub fn next(
         }
     }
     commands.extend(servers.into_iter().chain(databases));
-    advise((commands, repeats), drill, snapshot_list, &reading, context);
+    advise((commands, repeats), drill, &at, snapshot_list, &reading, context);
     Ok(())
 }
 
 /// The command that loads what `job` lacks of the dump `name`.
-fn loading(job: &Rehearsal, name: &str, problem: &Problem, snapshot_list: &SnapshotList) -> Option<String> {
+fn loading(
+    job: &Rehearsal,
+    name: &str,
+    problem: &Problem,
+    at: &str,
+    snapshot_list: &SnapshotList,
+) -> Option<String> {
     if let Problem::Absent { snapshot, databases } | Problem::Occupied { snapshot, absent: databases } =
         problem
         && !databases.is_empty()
@@ -121,7 +132,7 @@ fn loading(job: &Rehearsal, name: &str, problem: &Problem, snapshot_list: &Snaps
     if let Some(one) = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).find(has_log) {
         // After an earlier recovery, the newest base backup may lie on a timeline that was abandoned.
         let latest = shell(&format!("latest@{}", name_of(one)));
-        return Some(format!("lifeboat database restore {latest} {} --at latest --to DIR", shell(name)));
+        return Some(format!("lifeboat database restore {latest} {}{at} --to DIR", shell(name)));
     }
     let id = holder(snapshot_list, job, |one| has_dump(one, name))?;
     let own = snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).flat_map(|one| &one.attachments);
@@ -153,6 +164,7 @@ fn shell_path(path: &Path) -> String {
 fn advise(
     (missing, remarks): (Vec<String>, Vec<String>),
     drill: &Drill,
+    at: &str,
     snapshot_list: &SnapshotList,
     reading: &Reading<'_>,
     context: &Context,
@@ -165,7 +177,8 @@ fn advise(
         }
     };
     tell("to restore what is missing", missing, remarks);
-    let commands = drill.rehearsals.iter().flat_map(|job| replacing(job, snapshot_list, reading)).collect();
+    let commands =
+        drill.rehearsals.iter().flat_map(|job| replacing(job, at, snapshot_list, reading)).collect();
     tell("to replace a database by its backup, and LOSE what it has now", commands, Vec::new());
     let commands = drill.rehearsals.iter().filter_map(restore_elsewhere_command).collect();
     tell(
@@ -191,12 +204,12 @@ fn restore_elsewhere_command(job: &Rehearsal) -> Option<String> {
 }
 
 /// Commands that replace the existing databases that blocked `job`.
-fn replacing(job: &Rehearsal, snapshot_list: &SnapshotList, reading: &Reading<'_>) -> Vec<String> {
+fn replacing(job: &Rehearsal, at: &str, snapshot_list: &SnapshotList, reading: &Reading<'_>) -> Vec<String> {
     let replace = |name: &str, to: String| {
         let id = holder(snapshot_list, job, |one| has_dump(one, name))?;
         let mut own =
             snapshot_list.snapshots.iter().filter(|one| job.uses(one.id)).flat_map(|one| &one.attachments);
-        let at = if own.any(|dump| dump.name == name && has_window(dump)) { " --at latest" } else { "" };
+        let at = if own.any(|dump| dump.name == name && has_window(dump)) { at } else { "" };
         Some(format!("lifeboat database restore {id} {}{to}{at} --replace", shell(name)))
     };
     let command = |finding: &Finding| match (&finding.subject, &finding.problem) {

@@ -14,8 +14,8 @@ use crate::cli::guarding::TrustedArg;
 use crate::cli::opening;
 use crate::repo::wal::authors::Reader;
 use crate::repo::wal::fetch::{Spool, fetch};
+use crate::repo::wal::local::system_of;
 use crate::repo::wal::name::File;
-use crate::repo::wal::push::system_of;
 use crate::sys::file::absolute;
 
 /// The status that makes the server give up.

@@ -18,7 +18,8 @@ use crate::text::{escape, format};
 
 /// Show the archived log of each cluster: from when to when it can be recovered, and its gaps
 ///
-/// Needs a maintainer's key, to find the base backups. Exit status 4 if there is a gap.
+/// Needs a maintainer's key, to find the base backups. Exit status 4 if there is a gap; a segment that is known to
+/// be damaged is one.
 #[derive(Clone, Debug, clap::Args)]
 #[command(after_help = examples! { "lifeboat wal list": "To which times can I go back?" })]
 pub struct Args {}
@@ -35,6 +36,8 @@ struct Row {
     files: usize,
     stored_bytes: u64,
     gaps: Vec<String>,
+    /// Another timeline that may be the one in use.
+    rival_timeline: Option<u32>,
     /// Missing segments that may still be on their way.
     pending: Vec<String>,
 }
@@ -44,7 +47,6 @@ pub fn run(_: &Args, context: &Context) -> CommandResult {
     let snapshots = SnapshotList::read(repository.client(), repository.keyring())?.snapshots;
     let (bases, now) = (Base::all(&snapshots), SystemClock.now());
     let row = |log: Log| {
-        let log = log.with_lines_of(&spans(&bases));
         let own: Vec<&Base<'_>> = bases.iter().filter(|base| base.system == log.system).collect();
         let reach = reach(&log, &spans(&bases), now);
         let young = reach.gaps.iter().filter(|(gap, _)| !gap.is_settled(now));
@@ -56,6 +58,7 @@ pub fn run(_: &Args, context: &Context) -> CommandResult {
             timeline: reach.timeline,
             from: reach.from,
             until: reach.until,
+            rival_timeline: reach.rival,
             pending,
             bases: own.len(),
             files: log.files.len(),
@@ -68,7 +71,7 @@ pub fn run(_: &Args, context: &Context) -> CommandResult {
                 .collect(),
         }
     };
-    let logs: Vec<Row> = Log::all(&repository)?.into_iter().map(row).collect();
+    let logs: Vec<Row> = Log::all_judged(&repository, &bases)?.into_iter().map(row).collect();
     if context.output.json {
         context.output.document(&object! { schema: "lifeboat.wal-list/1", logs: &logs })?;
     } else if logs.is_empty() {
@@ -90,7 +93,8 @@ fn table(logs: &[Row]) -> Table {
         table.row([
             escape::text(name.as_deref().unwrap_or("(no base backup)")).into_owned(),
             log.system.clone(),
-            log.timeline.to_string(),
+            log.rival_timeline
+                .map_or(log.timeline.to_string(), |rival| format!("{} or {rival}", log.timeline)),
             time(log.from),
             time(log.until),
             log.bases.to_string(),

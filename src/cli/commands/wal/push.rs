@@ -17,7 +17,8 @@ use crate::repo::keys::slots::contents::Contents;
 use crate::repo::open::Repository;
 use crate::repo::open::stores::{Expect, load_config};
 use crate::repo::wal::PREFIX;
-use crate::repo::wal::push::{self, Configured, Pushed, Receipts};
+use crate::repo::wal::known::Pushed;
+use crate::repo::wal::push::{self, Configured, Receipts};
 use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::sys::file::read_bounded;
@@ -26,7 +27,7 @@ use crate::text::escape;
 /// Store a file of the log: PostgreSQL's archive_command
 ///
 /// Exit status 0 means that the file is durable in the repository. Storing the same file again succeeds;
-/// other contents under a name that is taken fail. Files that wait behind this one are stored with it, so
+/// it takes the place of an object that is known to be damaged. Other contents under a name that is taken fail. Files that wait behind this one are stored with it, so
 /// that their own calls end at once. A writer's key is enough.
 ///
 /// `lifeboat wal setup --apply` gives a server this command, with a key that needs no passphrase.

@@ -2,7 +2,6 @@
 
 mod files;
 
-use std::os::unix::fs::MetadataExt as _;
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -16,15 +15,17 @@ use crate::cli::settings::database::DatabaseSettings;
 use crate::cli::settings::model::JobSettings;
 use crate::cli::values::parse_duration;
 use crate::cli::{databases, opening};
-use crate::database::archiver::{Archiving, Home, statement};
 use crate::database::client::Source;
+use crate::database::cluster::archiver::{Archiving, FOREIGN, POSITION, statement};
+use crate::database::cluster::home::Home;
 use crate::repo::open::Repository;
 use crate::repo::snapshot::attachment::ContributeError;
-use crate::repo::wal::name::{Stored, folder_of};
-use crate::repo::wal::push::system_of;
-use crate::sys::process;
+use crate::repo::wal::local::system_of;
+use crate::repo::wal::log::{end_of, is_stored};
+use crate::repo::wal::name::Lsn;
 use crate::text::escape;
 
+const RELOAD: &str = "SELECT pg_reload_conf();";
 /// The pause between two looks for the segment.
 const LOOK: Duration = Duration::from_millis(200);
 
@@ -119,21 +120,58 @@ fn set_up<'a>(
     let archiving = source.archiving().map_err(failed)?;
     let repository = opening::repository(context, Some(job), Role::Writer)?;
     let statements: Vec<String> = archiving.changes().into_iter().map(statement).collect();
-    if args.apply {
-        if let Some(other) = archiving.other_archiver().filter(|_| !args.replace) {
-            return Err(Failure::usage(format!("the server archives with {other:?} already"))
-                .hint("--replace takes its place; `lifeboat man point-in-time` says how to keep both"));
-        }
-        files::install(&home(&source, &archiving)?, &repository, job, context)?;
-        source.sql(&(statements.concat() + "SELECT pg_reload_conf();")).map_err(failed)?;
+    if let Some(other) = archiving.other_archiver().filter(|_| args.apply && !args.replace) {
+        return Err(Failure::usage(format!("the server archives with {other:?} already"))
+            .hint("--replace takes its place; `lifeboat man point-in-time` says how to keep both"));
+    }
+    if !archiving.is_standby {
+        expect_own_timeline(&source, &archiving, &repository)?;
+    }
+    let home = args.apply.then(|| home(&source, &archiving)).transpose()?;
+    if let Some(home) = &home {
+        files::install(home, &source, &repository, job, context)?;
+        source.sql(&(statements.concat() + RELOAD)).map_err(failed)?;
     }
     let (state, segment) = match () {
         () if !args.apply && !archiving.is_on() => (State::NeedsSettings, None),
         () if archiving.mode == "off" => (State::NeedsRestart, None),
         () if archiving.is_standby => (State::Standby, None),
-        () => (State::Proved, Some(prove(&source, &archiving, &repository, args.wait, context)?)),
+        () => match (prove(&source, &archiving, &repository, args.wait, context), &home) {
+            (Err(failure), Some(home)) => return Err(revert(home, &source, &archiving, failure)),
+            (proved, _) => (State::Proved, Some(proved?)),
+        },
     };
+    home.iter().try_for_each(Home::confirm).map_err(failed)?;
     Ok(Row { job: name, name: &database.name, state, statements, segment })
+}
+
+/// Fails if the repository has more of the server's timeline than the server has written.
+fn expect_own_timeline(
+    source: &Source,
+    archiving: &Archiving,
+    repository: &Repository,
+) -> Result<(), Failure> {
+    let timeline =
+        source.sql("SELECT left(pg_walfile_name(pg_current_wal_insert_lsn()), 8)").map_err(failed)?;
+    let timeline = u32::from_str_radix(&timeline, 16).unwrap_or_default();
+    let end = end_of(repository, archiving.system.parse().unwrap_or_default(), timeline)?;
+    let written: Lsn =
+        source.sql(POSITION).map_err(failed)?.trim_matches('"').parse().map_err(Failure::usage)?;
+    if end > written { Err(Failure::new(ErrorKind::Failed, FOREIGN)) } else { Ok(()) }
+}
+
+/// Goes back to the archiving that worked `before`, if the server fails with the new one.
+fn revert(home: &Home<'_>, source: &Source, before: &Archiving, failure: Failure) -> Failure {
+    if before.failing.is_some() || source.archiving().is_ok_and(|now| now.failing.is_none()) {
+        return failure;
+    }
+    let settings = [("archive_command", &before.command), ("archive_library", &before.library)];
+    let statements: String =
+        settings.iter().filter_map(|(name, value)| Some(statement((name, value.as_deref()?)))).collect();
+    match home.revert().and_then(|()| source.sql(&(statements + RELOAD))) {
+        Ok(_) => failure.hint("the server's log says why; it archives as it did before"),
+        Err(error) => failure.hint(format!("the earlier archiving could not be put back: {error}")),
+    }
 }
 
 /// The server's data directory, which must be on this machine.
@@ -143,13 +181,12 @@ fn home<'a>(source: &'a Source, archiving: &Archiving) -> Result<Home<'a>, Failu
             .hint("set `user` or `run_as` of the database to a superuser, at least for this command"));
     };
     let is_here = system_of(&directory).is_ok_and(|system| system.to_string() == archiving.system);
-    let Some(stat) = directory.metadata().ok().filter(|_| is_here) else {
+    if !is_here && source.spec.server.container.is_none() {
         let directory = escape::path(&directory);
         return Err(Failure::usage(format!("the server's files in {directory} cannot be read here"))
             .hint("run this on the server's machine, as root or as the server's account"));
-    };
-    let owner = (stat.uid() != process::own_ids().0).then(|| (stat.uid(), stat.gid()));
-    Ok(Home { source, directory, owner })
+    }
+    Home::open(source, directory).map_err(failed)
 }
 
 /// Ends a segment, and returns its name once the repository has it.
@@ -161,15 +198,12 @@ fn prove(
     context: &Context,
 ) -> Result<String, Failure> {
     let segment = source.finish_segment().map_err(failed)?;
-    let folder = folder_of(archiving.system.parse().unwrap_or_default(), &segment);
+    let system = archiving.system.parse().unwrap_or_default();
     let (begun, interrupt) = (Instant::now(), context.interrupt()?);
     // Another server may have stored a segment of this name, so this one has to say that it succeeded.
     let is_done = format!("SELECT count(*) FROM pg_ls_archive_statusdir() WHERE name = '{segment}.ready'");
     while begun.elapsed() < wait && !interrupt.is_set() {
-        let listed = repository.client().list(&folder)?;
-        let is_stored =
-            listed.iter().filter_map(|meta| Stored::parse(&meta.key)).any(|one| one.name == segment);
-        if is_stored && source.sql(&is_done).map_err(failed)? == "0" {
+        if is_stored(repository, system, &segment)? && source.sql(&is_done).map_err(failed)? == "0" {
             return Ok(segment);
         }
         thread::sleep(LOOK);

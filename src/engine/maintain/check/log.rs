@@ -1,5 +1,6 @@
 //! Checks the archived log of databases: its gaps within the window of recovery and, on request, its contents.
 
+use std::collections::BTreeMap;
 use std::fs;
 use std::time::Instant;
 
@@ -12,50 +13,80 @@ use crate::maintain::check::selection::is_selected;
 use crate::maintain::check::{CheckOptions, Context, ReadData};
 use crate::repo::remedy::Remedy;
 use crate::repo::snapshot::Snapshot;
-use crate::repo::wal::base::Span;
+use crate::repo::wal::base::{Base, spans};
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::log::Log;
+use crate::repo::wal::log::{Flaw, Gap, Log};
 use crate::repo::wal::name::{Stored, folder_of};
 use crate::repo::wal::{object, window};
 use crate::store::error::StoreError;
 use crate::sys::file::{atomic_write, create_private_dir};
 use crate::sys::parallel;
 
-/// `snapshots` is `None` if this key, or this shard, does not read them.
+type Unsound = BTreeMap<String, String>;
+
+/// `snapshots` is `None` if this key, or this shard, does not read them. Returns the objects that are damaged.
 pub fn check_logs(
     context: &Context<'_>,
     options: &CheckOptions,
     snapshots: Option<&[Snapshot]>,
     findings: &mut Findings,
-) -> Result<(), CheckError> {
-    let logs = match Log::all(context.repository.repository()) {
+) -> Result<Unsound, CheckError> {
+    let (repository, bases) = (context.repository.repository(), Base::all(snapshots.unwrap_or_default()));
+    let logs = match Log::all_judged(repository, &bases) {
         Ok(logs) => logs,
-        Err(error) => return unread(error, findings),
+        Err(error) => return unread(error, findings).map(|_| context.repository.damage().log.clone()),
     };
-    let bases = Span::all(snapshots.unwrap_or_default());
-    for log in logs.into_iter().map(|log| log.with_lines_of(&bases)) {
-        if !options.is_shard {
-            check_chain(context, &log, &bases, findings);
-        }
+    let mut unsound = Unsound::new();
+    for mut log in logs {
         if !matches!(options.read_data, ReadData::None | ReadData::Damaged) {
-            read_files(context, options, &log, findings)?;
+            let found = read_files(context, options, &log, findings)?;
+            log = log.without(found);
         }
+        let gaps = window::reach(&log, &spans(&bases), context.now).gaps;
+        report_unsound(&log, &gaps, findings);
+        if !options.is_shard {
+            check_chain(context, &log, gaps, findings);
+        }
+        unsound.extend(log.unsound);
     }
-    Ok(())
+    Ok(unsound)
 }
 
-fn check_chain(context: &Context<'_>, log: &Log, bases: &[Span], findings: &mut Findings) {
-    let object = |name: &str| folder_of(log.system, name) + name;
-    for (key, what) in &log.damaged {
-        findings.damage("wal-damaged", key, what, Remedy::accept(key));
+fn report_unsound(log: &Log, gaps: &[(Gap, bool)], findings: &mut Findings) {
+    for (Stored { key, name, .. }, _) in &log.files {
+        let (key, Some(what)) = (key.as_str(), log.unsound.get(key.as_str())) else { continue };
+        if log.has(name) {
+            findings.warning(
+                "wal-damaged",
+                key,
+                what,
+                "a sound object has this file of the log; both leave with the window",
+            );
+            continue;
+        }
+        let is_current = gaps.iter().any(|(gap, is_passed)| gap.name == *name && !is_passed);
+        let remedy = if is_current { Remedy::Backup } else { Remedy::accept(key) };
+        let finding = findings.damage("wal-damaged", key, what, remedy);
+        let mend = format!("if a server still has the file, `lifeboat wal push DIR/pg_wal/{name}` mends it");
+        findings.explain(finding, format!("no recovery passes it; {mend}"));
     }
+}
+
+fn check_chain(context: &Context<'_>, log: &Log, gaps: Vec<(Gap, bool)>, findings: &mut Findings) {
+    let object = |name: &str| folder_of(log.system, name) + name;
+
     for name in &log.conflicts {
         let what = "two servers have stored different contents under this name; no recovery passes it";
         findings.damage("wal-conflict", object(name), what, Remedy::accept(object(name)));
     }
-    for (gap, is_passed) in window::reach(log, bases, context.now).gaps {
-        let count = gap.numbers.clone().count();
-        let what = format!("the log lacks {count} of its segments from here on; no recovery passes them");
+    for (gap, is_passed) in gaps.into_iter().filter(|(gap, _)| gap.flaw != Flaw::Unsound) {
+        let what = match (gap.flaw, gap.numbers.clone().count()) {
+            // An accepted loss is known by these words.
+            (Flaw::Missing, count) => {
+                format!("the log lacks {count} of its segments from here on; no recovery passes them")
+            }
+            _ => format!("the log {}; no recovery passes that", gap.describe()),
+        };
         if !gap.is_settled(context.now) {
             findings.warning("wal-gap", object(&gap.name), what, "they may be on their way: check again");
         } else if is_passed {
@@ -73,18 +104,18 @@ fn read_files(
     options: &CheckOptions,
     log: &Log,
     findings: &mut Findings,
-) -> Result<(), CheckError> {
-    let repository = context.repository.repository();
+) -> Result<Unsound, CheckError> {
+    let (repository, mut unsound) = (context.repository.repository(), Unsound::new());
     if let Err(error) = repository.keyring().need(Role::Restorer, "reading the log of a database") {
         findings.unchecked(chain(&error));
         findings.lacks_key = true;
-        return Ok(());
+        return Ok(unsound);
     }
     let mark = repository.cache_dir().join(format!("wal-read-{}", log.system));
     let since = options.max_age.and_then(|_| fs::read_to_string(&mark).ok()?.parse::<i64>().ok());
     let due = log.files.iter().filter(|(stored, meta)| {
         is_selected(options.read_data, &PackName(stored.digest))
-            && !log.damaged.contains_key(stored.key.as_str())
+            && log.is_sound(stored)
             && meta.modified.is_none_or(|time| Some(time.seconds) >= since)
     });
     let due: Vec<&Stored> = due.map(|(stored, _)| stored).collect();
@@ -94,8 +125,8 @@ fn read_files(
     });
     context.check()?;
     let is_sound = results.iter().all(|result| matches!(result, Some(Ok(()))));
-    for result in results.into_iter().flatten() {
-        result.or_else(|error| unread(error, findings))?;
+    for error in results.into_iter().flatten().filter_map(Result::err) {
+        unsound.extend(unread(error, findings)?);
     }
     let newest = log.files.iter().filter_map(|(_, meta)| meta.modified).max();
     if let Some(newest) = newest.filter(|_| is_sound && options.read_data == ReadData::All) {
@@ -103,14 +134,13 @@ fn read_files(
         let _ = create_private_dir(&repository.cache_dir())
             .and_then(|()| atomic_write(&mark, newest.seconds.to_string().as_bytes()));
     }
-    Ok(())
+    Ok(unsound)
 }
 
-fn unread(error: WalError, findings: &mut Findings) -> Result<(), CheckError> {
+/// The object and what is wrong with it, if `error` is of damage.
+fn unread(error: WalError, findings: &mut Findings) -> Result<Option<(String, String)>, CheckError> {
     match error {
-        WalError::Damaged { key, what } => {
-            findings.damage("wal-damaged", &key, what, Remedy::accept(&key));
-        }
+        WalError::Damaged { key, what } => return Ok(Some((key, what))),
         // A prune has deleted it since the listing.
         WalError::Store(StoreError::NotFound { .. }) => {}
         WalError::Store(error) if !error.is_of_one_object() && !error.is_withheld() => {
@@ -118,5 +148,5 @@ fn unread(error: WalError, findings: &mut Findings) -> Result<(), CheckError> {
         }
         error => findings.unchecked(chain(&error)),
     }
-    Ok(())
+    Ok(None)
 }

@@ -32,6 +32,7 @@ use crate::maintain::check::packs::Progress;
 use crate::maintain::check::places::Damage;
 use crate::maintain::check::report::{CheckReport, Findings, Readings};
 use crate::repo::read::IndexedRepository;
+use crate::repo::read::damage::KnownDamage;
 use crate::repo::read::verified::VerifiedPacks;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
@@ -157,7 +158,7 @@ fn check_once(
         let reads_evidence = options.reads_evidence || options.read_data == ReadData::All;
         records::check_records(context, reads_evidence, &mut findings)?;
     }
-    log::check_logs(context, options, snapshots.as_deref(), &mut findings)?;
+    let log = log::check_logs(context, options, snapshots.as_deref(), &mut findings)?;
     let vanished = progress.vanished.len();
     let fresh =
         packs::read_packs(context, options, &listing, &mut findings, &mut damage, &verified, progress)?;
@@ -168,7 +169,9 @@ fn check_once(
     let coverage = selection::measure(context, options, &listing, &verified);
     let (known, readings) = (context.repository.damage(), Readings { coverage, verified, fresh });
     if options.is_shard {
-        return Ok(Some(findings.finish(damage.known(known, &listing.packs), readings)));
+        return Ok(Some(
+            findings.finish(KnownDamage { log, ..damage.known(known, &listing.packs) }, readings),
+        ));
     }
     packs::recall(context, &listing, &mut findings, &mut damage);
     let used = match &snapshots {
@@ -197,7 +200,7 @@ fn check_once(
     if let (Some(replicas), Some(away)) = (client.store().replicas(), client.away().first()) {
         findings.await_replica(away, replicas.set().is_incomplete());
     }
-    let mut known = damage.known(known, &listing.packs);
+    let mut known = KnownDamage { log, ..damage.known(known, &listing.packs) };
     snapshots.iter().for_each(|checked| findings.update(&mut known, checked));
     Ok(Some(findings.finish(known, readings)))
 }

@@ -150,6 +150,11 @@ impl Keyring {
     }
 
     /// The certificate of the slot's signing key, to be included in everything that it signs.
+    /// What the certificate says.
+    pub fn statement(&self) -> &Certificate {
+        &self.statement
+    }
+
     pub fn certificate(&self) -> &SignedCertificate {
         &self.contents.certificate
     }

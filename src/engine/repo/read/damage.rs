@@ -45,6 +45,9 @@ pub struct KnownDamage {
     /// The snapshots that lacked data at the last check, so that retention keeps an intact one beside them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub snapshots: BTreeSet<SnapshotId>,
+    /// Objects of a database's log that cannot be read, each with the reason.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub log: BTreeMap<String, String>,
     /// Accepted damage: maps `"<finding code> <object>"` to the parts that were damaged at the time. Further
     /// or different damage to the same object is reported as new.
     #[serde(default, rename = "accepts")]
@@ -85,6 +88,7 @@ pub fn load(repository: &Repository) -> KnownDamage {
     if let Some(here) = here.and_then(|bytes| serde_json::from_slice::<KnownDamage>(&bytes).ok()) {
         known.packs.extend(here.packs);
         known.snapshots.extend(here.snapshots);
+        known.log.extend(here.log);
         known.accepted.extend(here.accepted);
     }
     known
@@ -175,6 +179,8 @@ impl KnownDamage {
         self.packs.retain(|pack, bad| before.packs.get(pack) != Some(bad));
         self.accepted.retain(|key, parts| before.accepted.get(key) != Some(parts));
         self.snapshots = &(&self.snapshots - &before.snapshots) | &known.snapshots;
+        self.log.retain(|key, _| !before.log.contains_key(key));
+        self.log.extend(known.log.clone());
         for (pack, bad) in &known.packs {
             let all = self.packs.entry(*pack).or_default();
             all.is_lost |= bad.is_lost;
@@ -221,6 +227,7 @@ mod tests {
         let bad = |name: &u8| (PackName([*name; 16]), BadPack { is_lost: true, ..BadPack::default() });
         KnownDamage {
             snapshots: Default::default(),
+            log: Default::default(),
             packs: packs.iter().map(bad).collect(),
             accepted: accepted.iter().map(|key| ((*key).to_owned(), BTreeSet::new())).collect(),
         }

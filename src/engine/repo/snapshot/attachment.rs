@@ -13,6 +13,7 @@ use serde::{Deserialize, Serialize};
 use crate::base::limits;
 use crate::base::time::Timestamp;
 use crate::repo::snapshot::engine::Engine;
+use crate::sys::stat::Stat;
 
 /// The directory at the top of the snapshot's tree.
 pub const DIRECTORY: &str = ".lifeboat";
@@ -92,12 +93,45 @@ pub enum Necessity {
 #[error("{0}")]
 pub struct ContributeError(pub String);
 
-/// Receives the files of one attachment.
+/// Contents that are read straight into the backup's buffer.
+pub trait Fill {
+    /// Appends up to `max_bytes` to `onto`, and returns their number; 0 at the end.
+    fn fill(&mut self, onto: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize>;
+
+    /// Asked at the end: may these contents stand for the file until its metadata change?
+    fn is_lasting(&self) -> bool {
+        false
+    }
+}
+
+/// Receives the files of one attachment. Paths are relative to its directory.
 pub trait Sink {
     /// Stores all of `content` as `file`, and adds it to the attachment with its actual length. On failure,
     /// nothing of the file is kept. An error that does not come from `content` means that the whole backup
     /// has failed.
     fn put(&mut self, file: AttachedFile, content: &mut dyn Read) -> io::Result<u64>;
+
+    /// Adds a directory of live files.
+    fn put_directory(&mut self, path: &[u8], stat: &Stat) -> io::Result<()>;
+
+    /// Adds a live file without reading it, if the last backup has read it with this very `stat`.
+    fn put_unchanged(&mut self, path: &[u8], stat: &Stat) -> io::Result<bool>;
+
+    /// Like [`Sink::put`], for one of the many files of a running server. It is no file of the attachment's
+    /// record, and may change while it is read. `stat` was taken before that.
+    fn put_live(&mut self, path: &[u8], stat: &Stat, content: &mut dyn Fill) -> io::Result<u64>;
+
+    /// Adds a directory of live files to the attachment's record.
+    fn list(&mut self, directory: AttachedFile);
+
+    /// True if the repository has the file `name` of the log of the cluster `system`.
+    fn has_log(&self, system: u64, name: &str) -> io::Result<bool>;
+
+    /// The position, in bytes, up to which the repository has that `timeline` of the cluster `system`.
+    fn end_of_log(&self, system: u64, timeline: u32) -> io::Result<u64>;
+
+    /// Why a recovery from this backup would refuse a log that is signed with `key`, a slot's contents.
+    fn objection_to_key(&self, key: &[u8]) -> io::Result<Option<String>>;
 
     /// Adds a warning that does not make the snapshot incomplete.
     fn warn(&mut self, text: &str);

@@ -188,7 +188,7 @@ impl SnapshotList {
                 by_date.inspect(|at| reorder_misdated(&mut candidates, *at))
             }
             Base::Time(text) => {
-                let time = moment::parse(text, now)
+                let time = moment::parse_loosely(text, now)
                     .map_err(|why| SnapshotError::Time { spec: text.clone(), why })?;
                 let claimed = newest(&|snapshot| snapshot.time <= time.last);
                 let against = |snapshot: &Snapshot| self.dates.begun_after(snapshot, time.last);

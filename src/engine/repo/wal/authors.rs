@@ -5,15 +5,21 @@
 //! belongs to the repository, and is that of the base backup's host, of its group, or of a higher role.
 
 use crate::base::role::Role;
+use crate::base::time::Clock as _;
 use crate::crypto::sign::PublicKey;
 use crate::repo::keys::certificate::Certificate;
+use crate::repo::keys::keyring::Keyring;
+use crate::repo::keys::slots::contents::Contents;
 use crate::repo::keys::slots::{SlotInfo, list_slots};
 use crate::repo::open::Repository;
+use crate::repo::read::damage::{self, KnownDamage};
 use crate::repo::snapshot::Snapshot;
 use crate::repo::validity::epoch_store;
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::name::{File, Lsn, Stored};
 use crate::repo::wal::object;
+use crate::sys::clock::SystemClock;
+use crate::sys::process::host_name;
 
 /// The keys that belong to the repository now.
 pub struct Members {
@@ -36,6 +42,28 @@ impl Members {
         let has_slot = names.any(|name| name.role == role && name.label == label);
         !self.removed.contains(key) && (has_slot || self.slots.is_empty() || role == Role::Restorer)
     }
+}
+
+fn is_kin(signer: &Certificate, host: &str, group: Option<&String>) -> bool {
+    signer.role >= Role::Maintainer
+        || signer.allows_host(host)
+        || group.is_some() && group == signer.group.as_ref()
+}
+
+/// Why a log that is signed with `key`, a slot's contents, would not count for the backups that `repository`'s
+/// own key makes for `host`; in words that follow "the key".
+pub fn objection_to_key(repository: &Repository, key: &[u8], host: &str) -> Result<Option<String>, WalError> {
+    let contents = Contents::decode(key).ok();
+    let Some(keyring) = contents.and_then(|it| Keyring::from_contents(it, repository.config(), "key").ok())
+    else {
+        return Ok(Some("is none of this repository".into()));
+    };
+    let signer = keyring.statement();
+    if !Members::load(repository)?.has(&signer.public_key, signer.role, &signer.label) {
+        return Ok(Some("was removed".into()));
+    }
+    let is_kin = is_kin(signer, host, repository.keyring().statement().group.as_ref());
+    Ok((!is_kin).then(|| format!("is that of {}, not of {host} or its group", signer.host)))
 }
 
 /// Reads files of the log, and refuses those of other authors.
@@ -62,15 +90,24 @@ impl<'a> Reader<'a> {
         let (contents, signer) = match (object::read(self.repository, stored), stored.file, stored.summary) {
             (Err(WalError::Damaged { key, what }), File::Segment(place), Some(summary)) => {
                 let start = Lsn(place.number(summary.size_bits) << summary.size_bits);
-                let what = format!("{what}; `--at {start}` recovers up to this segment");
-                return Err(WalError::Damaged { key, what });
+                self.record_damage(&key, &what);
+                return Err(WalError::of_segment(key, &what, &stored.name, start));
             }
             (read, ..) => read?,
         };
-        match self.objection(&signer) {
+        // A history holds no data, and a timeline whose history is forged has no segments that count.
+        match self.objection(&signer).filter(|_| stored.summary.is_some()) {
             None => Ok(contents),
             Some(why) => Err(WalError::Untrusted { name: stored.name.clone(), label: signer.label, why }),
         }
+    }
+
+    /// Lets `status` and the archiver know. If that fails, the next `check --read-data` does.
+    fn record_damage(&self, key: &str, what: &str) {
+        let known =
+            KnownDamage { log: [(key.to_owned(), what.to_owned())].into(), ..damage::load(self.repository) };
+        let _ =
+            damage::save(self.repository, &KnownDamage::default(), &known, &host_name(), SystemClock.now());
     }
 
     fn objection(&self, signer: &Certificate) -> Option<String> {
@@ -79,9 +116,7 @@ impl<'a> Reader<'a> {
         }
         let base = self.base?;
         let group = base.signer.as_ref().and_then(|signer| signer.group.as_ref());
-        let is_kin = signer.role >= Role::Maintainer
-            || signer.allows_host(&base.host)
-            || group.is_some() && group == signer.group.as_ref();
-        (!is_kin).then(|| format!("whose key is neither that of {} nor of its group", base.host))
+        (!is_kin(signer, &base.host, group))
+            .then(|| format!("whose key is neither that of {} nor of its group", base.host))
     }
 }

@@ -1,6 +1,7 @@
 //! Base backups, as far as the log is concerned: where each lies in it, and how long it is to be kept.
 
 use std::ops::Deref;
+use std::path::Path;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
@@ -17,6 +18,10 @@ use crate::repo::wal::name::{Lsn, of_micros};
 pub const SYSTEM: &str = "system_identifier";
 pub const FINISHED: &str = "finished_micros";
 pub const WINDOW: &str = "point_in_time_seconds";
+/// Present if another server has written the archived log at the backup's position.
+pub const APART: &str = "log_is_foreign";
+/// The data directory, as the machine that made the backup sees it.
+pub const DIRECTORY: &str = "data_directory";
 
 /// Where a base backup lies in the log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,6 +33,9 @@ pub struct Span {
     pub end: Lsn,
     pub finished: Timestamp,
     pub window: Option<Duration>,
+    /// True if the archived log does not follow it, although it has the same names.
+    #[serde(default)]
+    pub is_apart: bool,
     /// The same for keys that vouch for each other's backups: a group, one host's, or all of higher roles.
     #[serde(skip)]
     pub circle: [u8; 16],
@@ -53,6 +61,7 @@ impl Span {
             end: end.parse().ok()?,
             finished: detail(FINISHED).and_then(|it| it.parse().ok()).map_or(stored, of_micros),
             window: detail(WINDOW).and_then(|it| it.parse().ok()).map(Duration::from_secs),
+            is_apart: detail(APART).is_some(),
             circle: [0; 16],
             job: [0; 16],
         })
@@ -91,6 +100,10 @@ impl<'a> Base<'a> {
         let job = digest(format!("{:?}", (&snapshot.host, &snapshot.job, &attachment.name)));
         let span = Span { circle: digest(circle), job, ..Span::of(attachment, snapshot.finished)? };
         Some(Self { snapshot, attachment, span })
+    }
+
+    pub fn directory(&self) -> Option<&'a Path> {
+        self.attachment.details.get(DIRECTORY).map(Path::new)
     }
 
     /// The base backups in `snapshots`, oldest first.

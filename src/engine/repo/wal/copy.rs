@@ -10,10 +10,10 @@ use crate::repo::snapshot::Snapshot;
 use crate::repo::wal::authors::Reader;
 use crate::repo::wal::base::{Base, spans};
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::log::Log;
+use crate::repo::wal::known::{Known, Pushed};
+use crate::repo::wal::log::{Flaw, Log};
 use crate::repo::wal::name::{Stored, folder_of};
 use crate::repo::wal::object::Plain;
-use crate::repo::wal::push::{Known, Pushed};
 use crate::repo::wal::stream::ahead;
 use crate::repo::wal::window::{expired, reach};
 use crate::sys::parallel;
@@ -39,17 +39,21 @@ pub fn copy(
     let (bases, mut copied) = (Base::all(snapshots), Copied::default());
     for system in bases.iter().map(|base| base.system).collect::<BTreeSet<u64>>() {
         let spans = spans(&bases);
-        let log = Log::load(source, system)?.with_lines_of(&spans);
-        let there = Log::load(target, system)?;
-        let has = |name: &str| there.files.iter().any(|(stored, _)| stored.name == name);
+        let log = Log::load(source, system)?.judged(source)?.with_lines_of(&spans);
+        let there = Log::load(target, system)?.judged(target)?;
         let gaps = reach(&log, &spans, now).gaps.into_iter().map(|(gap, _)| gap);
         let finding = |name: &str| format!("wal-gap {}{name}", folder_of(system, name));
         let is_accepted = |name: &str| known.has_accepted(&finding(name), &BTreeSet::new());
-        let gaps = gaps.filter(|gap| gap.is_settled(now) && !has(&gap.name) && !is_accepted(&gap.name));
+        let gaps = gaps.filter(|gap| gap.is_settled(now) && gap.flaw == Flaw::Missing);
+        let gaps = gaps.filter(|gap| !there.has(&gap.name) && !is_accepted(&gap.name));
         copied.failures.extend(gaps.map(|gap| WalError::Gap { name: gap.name, reach: String::new() }));
-        let skipped = there.files.iter().chain(expired(&log, &spans, now));
+        let sound = there.files.iter().filter(|(stored, _)| there.is_sound(stored));
+        let skipped = sound.chain(expired(&log, &spans, now));
         let skipped: BTreeSet<&str> = skipped.map(|(stored, _)| stored.name.as_str()).collect();
-        let wanted = log.files.iter().filter(|(stored, _)| !skipped.contains(stored.name.as_str()));
+        let is_wanted =
+            |one: &Stored| !skipped.contains(one.name.as_str()) && log.file(&one.name) == Some(one);
+        let wanted = log.files.iter().filter(|(stored, _)| is_wanted(stored));
+        let known = Known { files: there.files.clone(), keyring: target.keyring().clone() };
         if is_dry_run {
             let each = wanted.map(|(_, meta)| Pushed { files: 1, stored_bytes: meta.size });
             copied.pushed = each.fold(copied.pushed, Pushed::and);
@@ -73,8 +77,7 @@ pub fn copy(
                 contents => contents?,
             };
             let plain = Plain::new(target.keyring(), &stored.name, contents, || Ok(system))?;
-            let known = Known { files: Vec::new(), keyring: target.keyring().clone() };
-            known.store(target, &plain, || plain.pack(target.keyring(), 1)).map(Ok)
+            known.add(target, &plain, None).map(Ok)
         })?;
         for result in results {
             match result {

@@ -5,6 +5,7 @@ use crate::repo::config::ConfigError;
 use crate::repo::keys::keyring::KeyError;
 use crate::repo::keys::slots::SlotError;
 use crate::repo::validity::epoch_store::EpochError;
+use crate::repo::wal::name::Lsn;
 use crate::store::error::StoreError;
 use crate::sys::error::SysError;
 
@@ -35,6 +36,12 @@ pub enum WalError {
     Encode { name: String, what: String },
     #[error("the log lacks the segment {name}, and has later ones{reach}")]
     Gap { name: String, reach: String },
+
+    #[error(
+        "the server ran with wal_level = minimal from the segment {name} on, and no recovery passes that; \
+         `--at {start}` recovers up to there"
+    )]
+    Minimal { name: String, start: Lsn },
     #[error("{name} was archived by {label}, {why}; --trusted uses it all the same")]
     Untrusted { name: String, label: String, why: String },
     #[error(
@@ -60,6 +67,11 @@ pub enum WalError {
 }
 
 impl WalError {
+    /// The segment `name`, which begins at `start`, is damaged in the object `key`.
+    pub fn of_segment(key: String, what: &str, name: &str, start: Lsn) -> Self {
+        let mend = format!("if a server still has the file, `lifeboat wal push DIR/pg_wal/{name}` mends it");
+        WalError::Damaged { key, what: format!("{what}; `--at {start}` recovers up to this segment; {mend}") }
+    }
     pub fn kind(&self) -> ErrorKind {
         match self {
             WalError::Store(error) => error.kind(),
@@ -67,7 +79,7 @@ impl WalError {
             WalError::Key(error) => error.kind(),
             WalError::Slot(error) => error.kind(),
             WalError::Epoch(error) => error.kind(),
-            WalError::Damaged { .. } | WalError::Gap { .. } => ErrorKind::Damage,
+            WalError::Damaged { .. } | WalError::Gap { .. } | WalError::Minimal { .. } => ErrorKind::Damage,
             WalError::Removed => ErrorKind::Key,
             WalError::Interrupted => ErrorKind::Interrupted,
             WalError::NotLog { .. }

@@ -56,8 +56,7 @@ pub fn fetch(
     let file = File::parse(name).ok_or_else(not_log)?;
     let listed = reader.repository.client().list(&folder_of(system, name))?;
     let folder: Vec<Stored> = listed.iter().filter_map(|meta| Stored::parse(&meta.key)).collect();
-    let is_alone =
-        |one: &Stored| folder.iter().all(|other| other.name != one.name || other.digest == one.digest);
+    let is_alone = |one: &Stored| folder.iter().all(|other| other.name != one.name || other == one);
     let Some(wanted) = folder.iter().find(|stored| stored.name == name) else {
         return match absent(reader, system, name, file)? {
             Absence::End => Ok(false),
@@ -65,7 +64,11 @@ pub fn fetch(
         };
     };
     if !is_alone(wanted) {
-        return Err(WalError::Conflict { system, name: name.to_owned() });
+        let log = Log::load(reader.repository, system)?.judged(reader.repository)?;
+        if log.conflicts.contains(name) {
+            return Err(WalError::Conflict { system, name: name.to_owned() });
+        }
+        return write(to, &reader.read(log.file(name).unwrap_or(wanted))?).map(|()| true);
     }
     let spool = spool.filter(|spool| wanted.summary.is_some() && spool.clear());
     let threads = ahead(reader, wanted);

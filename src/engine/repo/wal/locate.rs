@@ -14,6 +14,7 @@ use crate::crypto::derive::random_bytes;
 use crate::repo::wal::authors::Reader;
 use crate::repo::wal::base::{Base, spans};
 use crate::repo::wal::error::WalError;
+use crate::repo::wal::latest;
 use crate::repo::wal::log::{Line, Log};
 use crate::repo::wal::name::{Lsn, Stored, of_micros, to_micros};
 use crate::repo::wal::records::{Kind, Record, Scanner};
@@ -40,6 +41,8 @@ pub struct Stop {
     /// The last transaction that is replayed; `None` if the log has none after the base backup.
     pub last: Option<Commit>,
     pub segments: u64,
+    /// What else the log has that the user may have meant.
+    pub remarks: Vec<String>,
     /// The latest time that the recovered server has seen.
     moment: Timestamp,
 }
@@ -74,7 +77,7 @@ impl<'b> Search<'_, 'b> {
         let newest = if timeline.is_some() {
             lines.first().copied()
         } else {
-            self.log.newest_line(&spans(self.bases))
+            latest::newest(self.log, &spans(self.bases))
         };
         let Some(newest) = newest else {
             let all: Vec<String> = self.log.lines.iter().map(|line| line.timeline.to_string()).collect();
@@ -84,7 +87,11 @@ impl<'b> Search<'_, 'b> {
             )));
         };
         match target {
-            Target::Latest => self.latest(newest),
+            Target::Latest if timeline.is_some() => self.latest(newest),
+            Target::Latest => {
+                let remarks = self.passed_over(newest)?;
+                self.latest(newest).map(|(base, stop)| (base, Stop { remarks, ..stop }))
+            }
             Target::Time(time) => self.at_time(&lines, *time),
             Target::Position(position) => {
                 self.at_position(self.line_of(&lines, *position)?.unwrap_or(newest), *position)
@@ -94,11 +101,41 @@ impl<'b> Search<'_, 'b> {
         }
     }
 
+    /// Names the timelines beside `chosen`; fails if one of them may be the latest.
+    fn passed_over(&self, chosen: &Line) -> Result<Vec<String>, WalError> {
+        let mut remarks = Vec::new();
+        for mut rival in latest::rivals(self.log, chosen, &spans(self.bases)) {
+            let fork = chosen.fork(rival.line).unwrap_or_default();
+            let number = fork.0 >> self.log.size_bits;
+            // The key of the segment with the fork does not tell on which side of it the commits lie.
+            if rival.is_open && self.log.last_commit_before(rival.line, number + 1) >= rival.last {
+                rival.is_open = false;
+                self.scan(rival.line, number..=number, |record| {
+                    rival.is_open |= record.end > fork && matches!(record.kind, Kind::Commit { .. });
+                })?;
+                rival.last = rival.last.filter(|_| rival.is_open);
+            }
+            if rival.is_open {
+                return Err(WalError::Unclear(rival.question(self.log, chosen)));
+            }
+            remarks.push(rival.remark(chosen));
+        }
+        Ok(remarks)
+    }
+
     /// The newest base backup on `line` that `fits`.
     fn base(&self, line: &Line, fits: impl Fn(&Base<'b>) -> bool) -> Result<Base<'b>, WalError> {
         let mut on_line = self.bases.iter().filter(|base| line.has(base));
         let oldest = on_line.clone().next();
-        on_line.rfind(|base| fits(base)).copied().ok_or_else(|| {
+        let found = on_line.rfind(|base| fits(base));
+        if let Some(base) = found.filter(|base| base.is_apart) {
+            return Err(WalError::NoBase(format!(
+                "another server has written the log where the base backup in snapshot {} lies, so that can be \
+                 restored only as it is, without --at",
+                base.snapshot.id.short()
+            )));
+        }
+        found.copied().ok_or_else(|| {
             WalError::NoBase(match oldest {
                 Some(base) => format!(
                     "the target lies before the base backup in snapshot {}, which reaches back to {} ({})",
@@ -130,7 +167,14 @@ impl<'b> Search<'_, 'b> {
     fn random(&self, lines: &[&Line]) -> Found<'b> {
         let fitting = lines.iter().filter(|line| self.bases.iter().any(|base| line.has(base)));
         let line = fitting.max_by_key(|line| self.log.last_commit(line)).unwrap_or(&lines[0]);
-        let first = to_micros(self.base(line, |_| true)?.finished);
+        let base = self.base(line, |_| true)?;
+        // A drill must not pass because its moment happens to lie before a gap, or before damage.
+        if let Some((last, ..)) = self.log.along(line, self.first_of(&base)).last() {
+            let chain = self.log.chain(line, self.first_of(&base)..=*last)?;
+            stream::in_order(self.reader, &chain, self.interrupt, |_, _| Ok(true))?;
+        }
+
+        let first = to_micros(base.finished);
         let length = self.log.last_commit(line).map_or(0, to_micros).saturating_sub(first);
         if length <= 0 {
             return self.latest(line);
@@ -157,7 +201,7 @@ impl<'b> Search<'_, 'b> {
     fn at_position(&self, line: &Line, position: Lsn) -> Found<'b> {
         let base = self.base(line, |base| base.end <= position)?;
         let last = position.segment_before(self.log.size_bits);
-        Ok((base, self.walk(line, &base, last, |record| record.end > position)?.0))
+        Ok((base, self.walk(line, &base, last, |record| Some(record.end > position))?.0))
     }
 
     /// After a recovery, several timelines have a state for one time. The one that was in use then has the
@@ -208,7 +252,10 @@ impl<'b> Search<'_, 'b> {
                 last.unwrap_or_default()
             )));
         };
-        let is_past = |record: &Record| matches!(record.kind, Kind::Commit { time: own, .. } if own > time);
+        let is_past = |record: &Record| match record.kind {
+            Kind::Commit { time: own, .. } | Kind::Prepared { time: own } => Some(own > time),
+            _ => None,
+        };
         match self.walk(line, &base, *last, is_past)? {
             (stop, Some(next)) if next >= base.end => Ok((base, stop)),
             _ => Err(WalError::NoBase(format!(
@@ -233,6 +280,10 @@ impl<'b> Search<'_, 'b> {
                 self.scan(line, number..=number + u64::from(next.is_some()), |record| match record.kind {
                     Kind::Point { name, time } if name == wanted => {
                         points.insert((record.end, line.writer_of(record.end)), (*line, time));
+                    }
+                    // A name in another encoding than UTF-8 cannot be typed.
+                    Kind::Point { name, .. } if name.contains(char::REPLACEMENT_CHARACTER) => {
+                        others.insert(format!("{name:?} (`--at {}`)", record.end));
                     }
                     Kind::Point { name, .. } => drop(others.insert(format!("{name:?}"))),
                     _ => {}
@@ -259,13 +310,17 @@ impl<'b> Search<'_, 'b> {
     }
 
     /// Finds the stop before the first record that `is_past` the target, in the segments up to `last`. Also
-    /// returns where that record begins.
+    /// returns where that record begins. Times are not quite in the order of the log, so a record of two-phase commit
+    /// is not past the target if a commit that is wanted follows it.
+    ///
+    /// A record for which `is_past` has no answer is replayed only if a wanted one follows it: `DROP DATABASE` and
+    /// `setval` take effect before their commit, in records that have no time.
     fn walk(
         &self,
         line: &Line,
         base: &Base<'_>,
         last: u64,
-        is_past: impl Fn(&Record) -> bool,
+        is_past: impl Fn(&Record) -> Option<bool>,
     ) -> Result<(Stop, Option<Lsn>), WalError> {
         let first = self.first_of(base);
         let chain = self.log.chain(line, first..=last)?;
@@ -275,15 +330,25 @@ impl<'b> Search<'_, 'b> {
         let busy = earlier.iter().rposition(|stored| stored.last_commit().is_some());
         let from = first + busy.unwrap_or(0).saturating_sub(1) as u64;
         let (mut kept, mut commit, mut moment, mut next) = (None, None, base.finished, None);
+        let mut is_cut = false;
         self.scan(line, from..=last, |record| {
-            if next.is_some() || is_past(&record) {
+            let Some(is_past) = is_past(&record) else { return };
+            let is_commit = matches!(record.kind, Kind::Commit { .. });
+            if next.is_none() && matches!(record.kind, Kind::Prepared { .. }) && is_past {
+                is_cut = true;
+                return;
+            }
+            if next.is_some() || is_past {
                 next.get_or_insert(record.start);
                 return;
             }
             if let Kind::Commit { xid, time } = record.kind {
                 (commit, moment) = (Some(Commit { xid, time, position: record.end }), moment.max(time));
             }
-            kept = Some(record);
+            is_cut &= !is_commit;
+            if !is_cut {
+                kept = Some(record);
+            }
         })?;
         let kept = kept.filter(|record| record.end > base.end);
         Ok((Stop { moment, ..self.stop(line, base, kept, commit) }, next))
@@ -294,7 +359,8 @@ impl<'b> Search<'_, 'b> {
         let (system, timeline) = (self.log.system, line.timeline);
         let stretch = Stretch { system, timeline, from: base.end, to, makes_tablespaces: false };
         let segments = stretch.numbers(self.log.size_bits).count() as u64;
-        Stop { stretch, record: record.map(|record| record.start), last, segments, moment: base.finished }
+        let record = record.map(|record| record.start);
+        Stop { stretch, record, last, segments, remarks: Vec::new(), moment: base.finished }
     }
 
     fn scan(

@@ -2,13 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
+use std::path::Path;
 
 use crate::base::error_kind::{ErrorKind, chain};
 use crate::base::time::Timestamp;
 use crate::repo::open::Repository;
-use crate::repo::wal::base::Span;
+use crate::repo::read::damage;
+use crate::repo::wal::base::{Base, Span, spans};
 use crate::repo::wal::error::WalError;
-use crate::repo::wal::name::{File, Lsn, Stored, segment_name};
+use crate::repo::wal::local::{marked, passed, system_of};
+use crate::repo::wal::name::{File, Lsn, Stored, folder_of, segment_name};
 use crate::repo::wal::{PREFIX, object};
 use crate::store::ObjectMeta;
 use crate::sys::parallel;
@@ -16,6 +19,8 @@ use crate::text::format;
 
 /// PostgreSQL's default: 16 MiB.
 const USUAL_SIZE_BITS: u32 = 24;
+/// How many of a timeline's last objects are asked for their mark.
+const ENDS_MAX: usize = 4;
 
 /// A timeline with its ancestors: the one way from the beginning of the log to the end of that timeline.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -47,20 +52,56 @@ impl Line {
         found.map_or(self.timeline, |(own, _)| *own)
     }
 
+    /// Where this line and `other` part; `None` if they are not known to have any past in common.
+    pub fn fork(&self, other: &Line) -> Option<Lsn> {
+        let stations =
+            |line: &Line| line.ancestors.iter().copied().chain([(line.timeline, Lsn(u64::MAX))]).collect();
+        let [own, others]: [Vec<(u32, Lsn)>; 2] = [self, other].map(stations);
+        let common = own.iter().zip(&others).take_while(|(one, other)| one.0 == other.0);
+        common.map(|(one, other)| one.1.min(other.1)).last()
+    }
+
     /// True if a recovery along this line can start from `base`.
     pub fn has(&self, base: &Span) -> bool {
         self.writer_of(base.end) == base.timeline
     }
 }
 
-/// Segments that are missing before others.
+/// Segments that no recovery can pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Gap {
     /// The first of them.
     pub name: String,
     pub numbers: RangeInclusive<u64>,
-    /// When the segment after them was stored, or the base backup that ends in them.
+    /// When the segment after them was stored, or the base backup that ends in them; `None` if they are known
+    /// not to be on their way.
     pub followed: Option<Timestamp>,
+    pub flaw: Flaw,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Flaw {
+    Missing,
+    /// It cannot be read, or there are two.
+    Unsound,
+    /// The server has left changes out of it.
+    Minimal,
+    /// Another server has written the log in which a base backup lies.
+    Foreign,
+}
+
+impl Gap {
+    /// What is wrong, in words that follow "the log".
+    pub fn describe(&self) -> String {
+        let (name, count) = (&self.name, self.numbers.clone().count());
+        match self.flaw {
+            Flaw::Missing if count > 1 => format!("lacks {count} segments from {name} on"),
+            Flaw::Missing => format!("lacks {name}"),
+            Flaw::Unsound => format!("has no sound {name}"),
+            Flaw::Minimal => format!("was written with wal_level = minimal from {name} on"),
+            Flaw::Foreign => format!("is another server's at {name}"),
+        }
+    }
 }
 
 #[derive(Clone, Debug)]
@@ -75,8 +116,30 @@ pub struct Log {
     pub conflicts: BTreeSet<String>,
     /// The keys of histories that cannot be read, each with the reason.
     pub damaged: BTreeMap<String, String>,
-    /// Indices into `files`, by timeline and number.
+    /// The keys of all objects that are known to be damaged or forged, each with the reason; see [`Log::judged`].
+    pub unsound: BTreeMap<String, String>,
+    /// The segments that a server on this machine counts as archived, and which are therefore not on their way.
+    archived: BTreeSet<String>,
+    /// Indices into `files`, by timeline and number; that of a sound object, if there is one.
     segments: BTreeMap<(u32, u64), usize>,
+}
+
+/// The position up to which a member is known to have archived `timeline`; anybody may plant an object further on.
+pub fn end_of(repository: &Repository, system: u64, timeline: u32) -> Result<Lsn, WalError> {
+    let log = Log::load(repository, system)?;
+    for ((_, number), at) in log.segments.range((timeline, 0)..=(timeline, u64::MAX)).rev().take(ENDS_MAX) {
+        let (stored, meta) = &log.files[*at];
+        if object::is_marked(repository, stored, meta.size)? {
+            return Ok(Lsn((number + 1) << log.size_bits));
+        }
+    }
+    Ok(Lsn(0))
+}
+
+/// True if the repository has an object for the file `name`.
+pub fn is_stored(repository: &Repository, system: u64, name: &str) -> Result<bool, WalError> {
+    let listed = repository.client().list(&folder_of(system, name))?;
+    Ok(listed.iter().filter_map(|meta| Stored::parse(&meta.key)).any(|stored| stored.name == name))
 }
 
 impl Log {
@@ -90,6 +153,18 @@ impl Log {
     /// The logs of all clusters.
     pub fn all(repository: &Repository) -> Result<Vec<Self>, WalError> {
         Self::among(repository, repository.client().list(PREFIX)?)
+    }
+
+    /// The logs of all clusters, [`judged`](Log::judged), and with what `bases` and their servers tell.
+    pub fn all_judged(repository: &Repository, bases: &[Base<'_>]) -> Result<Vec<Self>, WalError> {
+        let newest: BTreeMap<u64, &Base<'_>> = bases.iter().map(|base| (base.system, base)).collect();
+        let mut marks: BTreeMap<u64, BTreeSet<String>> =
+            newest.into_iter().map(|(system, base)| (system, Self::marks(base.directory(), base))).collect();
+        let judge = |log: Self| {
+            let marks = marks.remove(&log.system).unwrap_or_default();
+            Ok(log.judged(repository)?.with_lines_of(&spans(bases)).with_marks(marks))
+        };
+        Self::all(repository)?.into_iter().map(judge).collect()
     }
 
     /// The logs that the objects `listed` make up. They are sorted by key.
@@ -125,27 +200,84 @@ impl Log {
                 Err(error) => return Err(error),
             }
         }
-        Ok(Self { damaged, ..Self::of(system, files, lines) })
+        let log = Self::of(system, files, lines).without(damaged.clone());
+        damaged
+            .retain(|key, _| log.files.iter().any(|(one, _)| one.key.as_str() == key && !log.has(&one.name)));
+        Ok(Self { damaged, ..log })
+    }
+
+    /// The log as a recovery would find it, which is the one that every answer about recoveries is taken from.
+    /// Objects that share a name, or were found damaged before, are read, if the key can.
+    pub fn judged(self, repository: &Repository) -> Result<Self, WalError> {
+        let known = damage::load(repository);
+        let pairs = self.files.windows(2).filter(|pair| pair[0].0.name == pair[1].0.name);
+        let shared: BTreeSet<&str> = pairs.map(|pair| pair[0].0.name.as_str()).collect();
+        let is_suspect =
+            |one: &&Stored| shared.contains(one.name.as_str()) || known.log.contains_key(one.key.as_str());
+        let mut unsound = BTreeMap::new();
+        for stored in self.files.iter().map(|(stored, _)| stored).filter(is_suspect) {
+            unsound.extend(
+                object::fault(repository, stored, &known)?.map(|what| (stored.key.to_string(), what)),
+            );
+        }
+        Ok(self.without(unsound))
+    }
+
+    /// This log, in which the objects `unsound` count only where nothing takes their place.
+    pub fn without(mut self, unsound: BTreeMap<String, String>) -> Self {
+        self.unsound.extend(unsound);
+        let sound = || self.files.iter().enumerate().filter(|(_, (stored, _))| self.is_sound(stored));
+        let sized = sound().map(|(_, one)| one).chain(&self.files).find_map(|(stored, _)| stored.summary);
+        let size_bits = sized.map_or(USUAL_SIZE_BITS, |summary| summary.size_bits);
+        let mut segments = BTreeMap::new();
+        for (at, (stored, _)) in self.files.iter().enumerate().chain(sound()) {
+            if let File::Segment(place) = stored.file {
+                segments.insert((place.timeline, place.number(size_bits)), at);
+            }
+        }
+        let sound: Vec<&Stored> = sound().map(|(_, (stored, _))| stored).collect();
+        let differ = |pair: &&[&Stored]| pair[0].name == pair[1].name && pair[0].digest != pair[1].digest;
+        let conflicts = sound.windows(2).filter(differ).map(|pair| pair[0].name.clone()).collect();
+        Self { size_bits, conflicts, segments, ..self }
+    }
+
+    /// The segments after `base` that its server has marked as archived, if its directory `data` is on this
+    /// machine. Read them before the listing.
+    pub fn marks(data: Option<&Path>, base: &Span) -> BTreeSet<String> {
+        let Some(data) = data.filter(|data| system_of(data).ok() == Some(base.system)) else {
+            return BTreeSet::new();
+        };
+        // A standby marks what its primary has yet to archive.
+        if data.join("standby.signal").exists() {
+            return BTreeSet::new();
+        }
+        let (log, from) = (data.join("pg_wal"), (base.timeline, base.end));
+        marked(&log, base.system, from, &[".done"])
+            .into_iter()
+            .chain(passed(data, base.system, from))
+            .collect()
+    }
+
+    pub fn with_marks(mut self, archived: BTreeSet<String>) -> Self {
+        self.archived.extend(archived);
+        self
+    }
+
+    pub fn is_sound(&self, stored: &Stored) -> bool {
+        !self.unsound.contains_key(stored.key.as_str())
     }
 
     /// `files` are sorted by key; `lines` are those of the histories among them.
     pub fn of(system: u64, files: Vec<(Stored, ObjectMeta)>, lines: Vec<Line>) -> Self {
         let mut lines: BTreeMap<u32, Line> = lines.into_iter().map(|line| (line.timeline, line)).collect();
-        let sized = files.iter().find_map(|(stored, _)| stored.summary);
-        let size_bits = sized.map_or(USUAL_SIZE_BITS, |summary| summary.size_bits);
-        let mut segments = BTreeMap::new();
-        for (at, (stored, _)) in files.iter().enumerate() {
-            if let File::Segment(place) = stored.file {
-                segments.insert((place.timeline, place.number(size_bits)), at);
-                lines.entry(place.timeline).or_insert_with(|| Line::new(place.timeline, b""));
-            }
+        for (stored, _) in files.iter().filter(|(stored, _)| stored.summary.is_some()) {
+            let timeline = stored.file.timeline();
+            lines.entry(timeline).or_insert_with(|| Line::new(timeline, b""));
         }
-        let differ = |pair: &&[(Stored, ObjectMeta)]| {
-            pair[0].0.name == pair[1].0.name && pair[0].0.digest != pair[1].0.digest
-        };
-        let conflicts = files.windows(2).filter(differ).map(|pair| pair[0].0.name.clone()).collect();
-        let (lines, damaged) = (lines.into_values().collect(), BTreeMap::new());
-        Self { system, size_bits, files, lines, conflicts, damaged, segments }
+        let (lines, size_bits) = (lines.into_values().collect(), USUAL_SIZE_BITS);
+        let (conflicts, damaged, unsound, archived, segments) = Default::default();
+        Self { system, size_bits, files, lines, conflicts, damaged, unsound, archived, segments }
+            .without(BTreeMap::new())
     }
 
     /// Adds the timelines of `bases` that have left nothing in the log.
@@ -159,9 +291,19 @@ impl Log {
         self
     }
 
-    /// True if the file `name` is stored.
+    /// The object of the file `name`; a sound one, if there is any.
+    pub fn file(&self, name: &str) -> Option<&Stored> {
+        // No name has a hyphen, so the keys of one name lie together.
+        let prefix = format!("{}{name}-", folder_of(self.system, name));
+        let first = self.files.partition_point(|(stored, _)| stored.key.as_str() < prefix.as_str());
+        let named =
+            self.files[first..].iter().map(|(stored, _)| stored).take_while(|stored| stored.name == name);
+        named.max_by_key(|stored| self.is_sound(stored))
+    }
+
+    /// True if the file `name` is stored, and not known to be damaged.
     pub fn has(&self, name: &str) -> bool {
-        self.files.iter().rev().any(|(stored, _)| stored.name == name)
+        self.file(name).is_some_and(|stored| self.is_sound(stored))
     }
 
     pub fn segment(&self, line: &Line, number: u64) -> Option<&Stored> {
@@ -184,19 +326,38 @@ impl Log {
 
     /// The time of the last commit on `line`.
     pub fn last_commit(&self, line: &Line) -> Option<Timestamp> {
-        self.along(line, 0).into_iter().filter_map(|(_, stored, _)| stored.last_commit()).max()
+        self.last_commit_before(line, u64::MAX)
+    }
+
+    /// The same in the segments before the number `end`.
+    pub fn last_commit_before(&self, line: &Line, end: u64) -> Option<Timestamp> {
+        let sound =
+            self.along(line, 0).into_iter().filter(|(number, one, _)| *number < end && self.is_sound(one));
+        sound.filter_map(|(_, stored, _)| stored.last_commit()).max()
     }
 
     /// The gaps of `line` from the number `first` on.
     pub fn gaps(&self, line: &Line, first: u64) -> Vec<Gap> {
         let (mut gaps, mut next) = (Vec::new(), first);
-        for (number, _, meta) in self.along(line, first) {
-            if number > next {
-                let (name, numbers) = (self.name(line, next), next..=number - 1);
-                gaps.push(Gap { name, numbers, followed: meta.modified });
+        let gap = |numbers: RangeInclusive<u64>, followed: Option<Timestamp>| {
+            let name = self.name(line, *numbers.start());
+            Gap {
+                followed: followed.filter(|_| !self.archived.contains(&name)),
+                name,
+                numbers,
+                flaw: Flaw::Missing,
+            }
+        };
+        for (number, stored, meta) in self.along(line, first) {
+            gaps.extend((number > next).then(|| gap(next..=number - 1, meta.modified)));
+            if !self.is_sound(stored) || self.conflicts.contains(&stored.name) {
+                gaps.push(Gap { flaw: Flaw::Unsound, ..gap(number..=number, None) });
+            } else if stored.is_minimal() {
+                gaps.push(Gap { flaw: Flaw::Minimal, ..gap(number..=number, None) });
             }
             next = number + 1;
         }
+
         gaps
     }
 
@@ -209,6 +370,16 @@ impl Log {
             };
             if self.conflicts.contains(&stored.name) {
                 return Err(WalError::Conflict { system: self.system, name: stored.name.clone() });
+            }
+            if let Some(what) = self.unsound.get(stored.key.as_str()) {
+                let start = Lsn(number << self.size_bits);
+                return Err(WalError::of_segment(stored.key.to_string(), what, &stored.name, start));
+            }
+            if stored.is_minimal() {
+                return Err(WalError::Minimal {
+                    name: stored.name.clone(),
+                    start: Lsn(number << self.size_bits),
+                });
             }
             chain.push(stored);
         }
@@ -235,13 +406,5 @@ impl Log {
             _ => format!("; `--at {position}` recovers up to the gap{time}"),
         };
         WalError::Gap { name, reach }
-    }
-
-    /// The line that was written last, to judge by its commits and its `bases`; of equals the highest.
-    pub fn newest_line(&self, bases: &[Span]) -> Option<&Line> {
-        self.lines.iter().max_by_key(|line| {
-            let on_line = bases.iter().filter(|base| line.has(base)).map(|base| base.finished);
-            (on_line.chain(self.last_commit(line)).max(), line.timeline)
-        })
     }
 }

@@ -9,17 +9,24 @@
 
 pub mod authors;
 pub mod base;
+pub mod control;
 pub mod copy;
 pub mod error;
 pub mod fetch;
+pub mod known;
+pub mod latest;
+pub mod local;
 pub mod locate;
 pub mod log;
 pub mod name;
 pub mod object;
+pub mod page;
 pub mod push;
 pub mod records;
 pub mod stream;
+pub mod tablespace;
 pub mod target;
+pub mod watch;
 pub mod window;
 
 use crate::store::kind::ObjectKind;

@@ -138,6 +138,8 @@ pub struct Summary {
     pub last_commit: Option<Timestamp>,
     /// True if a restore point begins in the segment, or may.
     pub has_point: bool,
+    /// True if the server has begun to run with `wal_level = minimal`, and so has left changes out of its log.
+    pub is_minimal: bool,
 }
 
 /// A file of the log in the repository, as its key describes it.
@@ -155,16 +157,22 @@ pub struct Stored {
 }
 
 impl Stored {
+    /// A `copy` above 1 takes the place of a damaged object, which a writer cannot replace.
     pub fn key_for(
         system: u64,
         name: &str,
         digest: &[u8; 16],
         summary: Option<Summary>,
+        copy: u16,
     ) -> Result<Key, StoreError> {
         let mut key = format!("{}{name}-{}", folder_of(system, name), hex::encode(digest));
-        if let Some(Summary { size_bits, last_commit, has_point }) = summary {
+        if let Some(Summary { size_bits, last_commit, has_point, is_minimal }) = summary {
             let micros = last_commit.map_or(0, to_micros).max(0);
             key += &format!("-{size_bits}-{micros}{}", if has_point { "-p" } else { "" });
+            key += if is_minimal { "-m" } else { "" };
+        }
+        if copy > 1 {
+            key += &format!("-copy{copy}");
         }
         Key::new(key)
     }
@@ -172,19 +180,25 @@ impl Stored {
     /// `None` for a key that [`Stored::key_for`] does not make.
     pub fn parse(key: &Key) -> Option<Self> {
         let system = key.as_str().strip_prefix(PREFIX)?.split('/').next()?.parse().ok()?;
-        let parts: Vec<&str> = key.split().1.split('-').collect();
+        let (leaf, copy) = key.split().1.rsplit_once("-copy").unwrap_or((key.split().1, "1"));
+        let (parts, copy): (Vec<&str>, u16) = (leaf.split('-').collect(), copy.parse().ok()?);
         let (name, digest) = (*parts.first()?, hex::decode(parts.get(1)?)?);
         let file = File::parse(name)?;
         let summary = match file {
             File::Segment(_) => Some(Summary {
                 size_bits: parts.get(2)?.parse().ok().filter(|bits| SIZE_BITS.contains(bits))?,
                 last_commit: Some(parts.get(3)?.parse::<i64>().ok()?).filter(|it| *it > 0).map(of_micros),
-                has_point: parts.get(4).is_some(),
+                has_point: parts.contains(&"p"),
+                is_minimal: parts.contains(&"m"),
             }),
             _ => None,
         };
-        let is_exact = Self::key_for(system, name, &digest, summary).is_ok_and(|made| made == *key);
+        let is_exact = Self::key_for(system, name, &digest, summary, copy).is_ok_and(|made| made == *key);
         is_exact.then(|| Self { key: key.clone(), system, name: name.to_owned(), file, digest, summary })
+    }
+
+    pub fn is_minimal(&self) -> bool {
+        self.summary.is_some_and(|summary| summary.is_minimal)
     }
 
     pub fn last_commit(&self) -> Option<Timestamp> {
@@ -211,9 +225,16 @@ mod tests {
             let name = segment_name(3, number, size_bits);
             let Some(File::Segment(place)) = File::parse(&name) else { panic!("{name}") };
             assert_eq!((place.timeline, place.number(size_bits)), (3, number));
-            let summary = Some(Summary { size_bits, last_commit: Some(of_micros(1 << 50)), has_point: true });
-            let key = Stored::key_for(7, &name, &[9; 16], summary).unwrap();
-            assert_eq!(Stored::parse(&key).unwrap().summary, summary);
+            let summary = Some(Summary {
+                size_bits,
+                last_commit: Some(of_micros(1 << 50)),
+                has_point: true,
+                is_minimal: true,
+            });
+            for copy in [1, 2] {
+                let key = Stored::key_for(7, &name, &[9; 16], summary, copy).unwrap();
+                assert_eq!(Stored::parse(&key).unwrap().summary, summary);
+            }
         }
         assert_eq!(segment_name(1, 0x123, 24), "000000010000000100000023");
         assert!(matches!(File::parse("000000010000000000000002.00000028.backup"), Some(File::Other(_))));

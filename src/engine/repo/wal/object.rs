@@ -19,9 +19,11 @@ use crate::repo::keys::certificate::Certificate;
 use crate::repo::keys::keyring::{KeyError, Keyring};
 use crate::repo::objects::record;
 use crate::repo::open::Repository;
+use crate::repo::read::damage::KnownDamage;
 use crate::repo::wal::error::WalError;
 use crate::repo::wal::name::{File, Stored};
 use crate::repo::wal::records::{Header, summarise};
+use crate::store::error::StoreError;
 use crate::store::key::Key;
 use crate::store::refetch::{Unread, get_verified};
 use crate::sys::parallel;
@@ -56,6 +58,22 @@ fn digest(keyring: &Keyring, contents: &[u8]) -> [u8; 32] {
     *blake3::keyed_hash(&key, contents).as_bytes()
 }
 
+/// The secret by which a writer, who cannot open the object `key`, can tell that a member has written it.
+fn mark(keyring: &Keyring, key: &Key) -> [u8; 32] {
+    let secret = blake3::derive_key("lifeboat v1 wal mark", keyring.dedup_secret().expose());
+    *blake3::keyed_hash(&secret, key.as_str().as_bytes()).as_bytes()
+}
+
+/// True if `stored` begins with its mark. Objects of earlier releases have none.
+pub fn is_marked(repository: &Repository, stored: &Stored, size: u64) -> Result<bool, WalError> {
+    let length = sealed::X25519_HEADER_LEN as u64;
+    if size < length {
+        return Ok(false);
+    }
+    let start = repository.client().get_range(&stored.key, 0..length)?;
+    Ok(sealed::is_marked(&start, &mark(repository.keyring(), &stored.key)))
+}
+
 impl Plain {
     /// `system` is asked only for files that do not name their cluster.
     pub fn new(
@@ -78,20 +96,20 @@ impl Plain {
         };
         let whole = digest(keyring, &contents);
         let digest = std::array::from_fn(|at| whole[at]);
-        let key = Stored::key_for(system, name, &digest, summary)?;
+        let key = Stored::key_for(system, name, &digest, summary, 1)?;
         let stored = Stored { key, system, name: name.to_owned(), file, digest, summary };
         Ok(Self { stored, contents, digest: whole })
     }
 
-    /// The object's plaintext, compressed on up to `threads` threads.
-    pub fn pack(&self, keyring: &Keyring, threads: usize) -> Result<Vec<u8>, WalError> {
+    /// The plaintext of the object `key`, compressed on up to `threads` threads.
+    pub fn pack(&self, keyring: &Keyring, key: &Key, threads: usize) -> Result<Vec<u8>, WalError> {
         let failed = |what: String| WalError::Encode { name: self.stored.name.clone(), what };
         let parts: Vec<&[u8]> = self.contents.chunks(FRAME_BYTES).collect();
         let frames = parallel::try_map(threads, &parts, |part| compress::compress_record(part, LEVEL));
         let frames = frames.map_err(|error| failed(chain(&error)))?;
         let statement = Statement {
             schema: SCHEMA.into(),
-            key: self.stored.key.to_string(),
+            key: key.to_string(),
             bytes: self.contents.len() as u64,
             digest: hex::encode(&self.digest),
         };
@@ -107,12 +125,12 @@ impl Plain {
     }
 
     /// The object, from what [`Plain::pack`] has made.
-    pub fn seal(&self, keyring: &Keyring, packed: Vec<u8>) -> Result<Bytes, WalError> {
+    pub fn seal(&self, keyring: &Keyring, key: &Key, packed: Vec<u8>) -> Result<Bytes, WalError> {
         let is_history = matches!(self.stored.file, File::History(_));
         let recipient = if is_history { keyring.index_recipient() } else { keyring.data_recipient() };
         let failed =
             |error: CryptoError| WalError::Encode { name: self.stored.name.clone(), what: chain(&error) };
-        sealed::seal_in_place(recipient, packed).map(Bytes::from).map_err(failed)
+        sealed::seal_marked(recipient, packed, &mark(keyring, key)).map(Bytes::from).map_err(failed)
     }
 }
 
@@ -147,6 +165,24 @@ pub fn open(
         return Err("its contents are not those that were signed".into());
     }
     Ok((contents, signer))
+}
+
+/// What is wrong with `stored`, if anything. A key that cannot open it goes by the damage that is `known`.
+pub fn fault(
+    repository: &Repository,
+    stored: &Stored,
+    known: &KnownDamage,
+) -> Result<Option<String>, WalError> {
+    let keyring = repository.keyring();
+    if identities(keyring, stored.file).is_err() || keyring.need_newest().is_err() {
+        return Ok(known.log.get(stored.key.as_str()).cloned());
+    }
+    match read(repository, stored) {
+        Err(WalError::Damaged { what, .. }) => Ok(Some(what)),
+        // A prune has deleted it since the listing.
+        Err(WalError::Store(StoreError::NotFound { .. })) => Ok(None),
+        read => read.map(|_| None),
+    }
 }
 
 /// Fetches and verifies a file; if it is damaged, tries the other replicas.

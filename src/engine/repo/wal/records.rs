@@ -5,6 +5,7 @@
 //! the records, and must arrive at the position that was found here.
 
 use crate::base::time::Timestamp;
+use crate::repo::wal::control::{Limits, field};
 use crate::repo::wal::name::{Lsn, SIZE_BITS, Summary, of_micros};
 
 const PAGE_HEADER_BYTES: usize = 24;
@@ -15,8 +16,10 @@ const CONTINUES: u16 = 1;
 const IS_LONG: u16 = 2;
 /// The length of the record of a restore point: header, length of the data, time and name.
 const POINT_BYTES: usize = RECORD_HEADER_BYTES + 2 + 8 + 64;
-/// As much of a record as is ever looked at.
-const HEAD_BYTES: usize = 128;
+/// As much of a record as is ever looked at: enough for the longest path of a tablespace.
+const HEAD_BYTES: usize = 1152;
+/// Resource managers from this number on belong to extensions.
+const CUSTOM_MANAGERS: u8 = 128;
 /// Microseconds from 1970 to 2000, where PostgreSQL's times begin.
 const EPOCH_MICROS: i64 = 946_684_800_000_000;
 
@@ -45,10 +48,14 @@ impl Header {
         start.0.checked_add(size.into())?;
         is_sound.then(|| Self { system, start, size_bits: size.trailing_zeros(), page_bytes })
     }
-}
 
-fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
-    bytes.get(at..at + N)?.try_into().ok()
+    /// The position of the byte `offset` of the record that begins at `start`; at most a page further on.
+    pub fn position_in(&self, start: Lsn, offset: u64) -> u64 {
+        let next_page = (start.0 + 1).next_multiple_of(self.page_bytes as u64);
+        let is_first = next_page.trailing_zeros() >= self.size_bits;
+        let header = if is_first { LONG_HEADER_BYTES } else { PAGE_HEADER_BYTES };
+        start.0 + offset + if start.0 + offset < next_page { 0 } else { header as u64 }
+    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -62,8 +69,19 @@ pub enum Kind {
         name: String,
         time: Timestamp,
     },
-    /// A tablespace is created.
-    Tablespace,
+    /// A transaction is prepared, or one that was prepared is rolled back.
+    Prepared {
+        time: Timestamp,
+    },
+    /// A tablespace is created. `location` is empty for one that lies in `pg_tblspc` itself.
+    Tablespace {
+        oid: u32,
+        location: Vec<u8>,
+    },
+    /// The server was started with other limits.
+    Limits(Limits),
+    /// Only an extension's library can replay it.
+    Custom,
     /// The rest of the segment is unused.
     Switch,
     Other,
@@ -110,6 +128,12 @@ impl Scanner {
                 return;
             }
         }
+    }
+
+    /// Where the record begins that the last segment ends in, if it creates a tablespace.
+    pub fn unfinished_tablespace(&self) -> Option<Lsn> {
+        let is_creation = |head: &[u8]| matches!(head.get(16..18), Some([info, 5]) if info & 0xF0 == 0);
+        self.open.as_ref().filter(|open| is_creation(&open.head)).map(|open| open.start)
     }
 
     /// Returns `None` where the segment's records end.
@@ -169,7 +193,15 @@ fn kind_of(head: &[u8]) -> Option<Kind> {
         (1, 0x00 | 0x30 | 0x80 | 0xB0) => {
             Some(Kind::Commit { xid: u32::from_le_bytes(field(head, 4)?), time: time(data_of(head)?)? })
         }
-        (5, 0x00) => Some(Kind::Tablespace),
+        (1, 0x10) => Some(Kind::Prepared { time: time(data_of(head)?.get(16..)?)? }),
+        (1, 0x40 | 0xC0) => Some(Kind::Prepared { time: time(data_of(head)?)? }),
+        (0, 0x60) => Limits::of_record(data_of(head)?).map(Kind::Limits),
+        (5, 0x00) => {
+            let (oid, rest) = data_of(head)?.split_first_chunk()?;
+            let location = rest.split(|byte| *byte == 0).next()?.to_vec();
+            Some(Kind::Tablespace { oid: u32::from_le_bytes(*oid), location })
+        }
+        (CUSTOM_MANAGERS.., _) => Some(Kind::Custom),
         _ => None,
     }
 }
@@ -196,6 +228,7 @@ pub fn summarise(segment: &[u8], header: &Header) -> Summary {
     scanner.scan(segment, |record| match record.kind {
         Kind::Commit { time, .. } => summary.last_commit = summary.last_commit.max(Some(time)),
         Kind::Point { .. } => summary.has_point = true,
+        Kind::Limits(limits) => summary.is_minimal |= limits.is_minimal(),
         _ => {}
     });
     summary.has_point |= scanner.open.is_some_and(|open| open.total == POINT_BYTES);

@@ -1,7 +1,6 @@
-//! Hands a stretch of the log to a recovering server, as one stream.
+//! The stretch of the log that a recovery replays, and its files in order.
 //!
-//! The server needs neither a key nor a network, so it can run in a sandbox or a container; and it takes each
-//! segment when it wants it, so the log needs little room. Each file is a line with its name, a block size
+//! Plans that earlier releases have built hand it to a script, as one stream. Each file is a line with its name, a block size
 //! and a number of blocks, and then its contents. The histories of all timelines come first, so that the new
 //! timeline gets an unused number. A line `end` follows them, and another the segments.
 
@@ -39,7 +38,8 @@ pub struct Stretch {
     /// The end of the base backup, which has the log up to there.
     pub from: Lsn,
     pub to: Lsn,
-    /// Whether the server may replay the creation of a tablespace, which writes outside its own directory.
+    /// For [`with_stream`]: whether the server may replay the creation of a tablespace, which writes outside its
+    /// own directory.
     pub makes_tablespaces: bool,
 }
 
@@ -64,9 +64,7 @@ impl Stretch {
 
     /// The histories and the segments; fails unless the chain is whole.
     pub fn files<'a>(&self, log: &'a Log) -> Result<(Vec<&'a Stored>, Vec<&'a Stored>), WalError> {
-        let is_history = |one: &&Stored| {
-            matches!(one.file, File::History(_)) && !log.damaged.contains_key(one.key.as_str())
-        };
+        let is_history = |one: &&Stored| matches!(one.file, File::History(_)) && log.is_sound(one);
         let histories = log.files.iter().map(|(stored, _)| stored).filter(is_history).collect();
         let numbers = self.numbers(log.size_bits);
         match log.lines.iter().find(|line| line.timeline == self.timeline) {
@@ -118,7 +116,7 @@ pub fn with_stream<T>(
     interrupt: &Interrupt,
     body: impl FnOnce(&mut Stream) -> T,
 ) -> Result<T, WalError> {
-    let log = Log::load(reader.repository, stretch.system)?;
+    let log = Log::load(reader.repository, stretch.system)?.judged(reader.repository)?;
     let (histories, segments) = stretch.files(&log)?;
     let (sender, receiver) = bounded(2);
     thread::scope(|scope| {
@@ -146,7 +144,10 @@ pub fn with_stream<T>(
 fn refuse_tablespaces(scanner: &mut Scanner, segment: &[u8], stretch: &Stretch) -> Result<(), WalError> {
     let mut first = None;
     scanner.scan(segment, |record| {
-        if record.kind == Kind::Tablespace && record.start >= stretch.from && record.end <= stretch.to {
+        if matches!(record.kind, Kind::Tablespace { .. })
+            && record.start >= stretch.from
+            && record.end <= stretch.to
+        {
             first.get_or_insert(record.start);
         }
     });

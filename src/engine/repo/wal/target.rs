@@ -1,7 +1,5 @@
 //! The target of a recovery, as people write it.
 
-use std::time::Duration;
-
 use chrono::{DateTime, Local};
 
 use crate::base::moment;
@@ -26,8 +24,7 @@ pub enum Target {
 }
 
 impl Target {
-    /// A time means its very beginning, so that `14:07` holds nothing of that minute. A time of day means the
-    /// last time that the clock showed it.
+    /// A time means its very beginning, so that `14:07` holds nothing of that minute.
     pub fn parse(text: &str, now: Timestamp) -> Result<Self, String> {
         let text = text.trim();
         let point = |name: &str| match name.len() {
@@ -37,42 +34,16 @@ impl Target {
         if let Some(name) = text.strip_prefix("point:") {
             return point(name);
         }
-        match (text, text.parse(), time(text, now)) {
+        match (text, text.parse(), moment::parse(text, now)) {
             ("latest", ..) => Ok(Target::Latest),
             ("random", ..) => Ok(Target::Random),
             (_, Ok(position), _) => Ok(Target::Position(position)),
-            (.., Ok(time)) => Ok(Target::Time(time)),
+            (.., Ok(time)) => Ok(Target::Time(time.first)),
             (.., Err(why)) if text.contains([':', ' ']) || text.starts_with(|c: char| c.is_ascii_digit()) => {
-                Err(format!("{why}, or 14:06:59; write point:NAME for a restore point of such a name"))
+                Err(format!("{why}; write point:NAME for a restore point of such a name"))
             }
             _ => point(text),
         }
-    }
-}
-
-fn time(text: &str, now: Timestamp) -> Result<Timestamp, String> {
-    // As PostgreSQL prints a time in its results and its log.
-    let zoned = text.strip_suffix(" UTC").map_or_else(|| text.to_owned(), |time| format!("{time}+00"));
-    let printed = DateTime::parse_from_str(&zoned, "%Y-%m-%d %H:%M:%S%.f%#z");
-    if let Ok(time) = DateTime::parse_from_rfc3339(text).or(printed) {
-        return Ok((time.timestamp(), time.timestamp_subsec_nanos()).into());
-    }
-    let is_fraction =
-        |digits: &str| (1..=9).contains(&digits.len()) && digits.bytes().all(|b| b.is_ascii_digit());
-    let (text, nanos) = match text.rsplit_once('.') {
-        Some((whole, digits)) if is_fraction(digits) && whole.matches(':').count() == 2 => {
-            (whole, format!("{digits:0<9}").parse().unwrap_or(0))
-        }
-        _ => (text, 0),
-    };
-    let first = |text: &str| moment::parse(text, now).map(|moment| Timestamp { nanos, ..moment.first });
-    if !text.contains(':') || text.contains([' ', 'T']) {
-        return first(text);
-    }
-    // A time just ahead of this clock is still today's: the server's clock may differ.
-    match first(&format!("today {text}"))? {
-        today if today <= now.plus(Duration::from_secs(3600)) => Ok(today),
-        _ => first(&format!("yesterday {text}")),
     }
 }
 

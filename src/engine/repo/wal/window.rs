@@ -9,7 +9,8 @@ use crate::base::ids::SnapshotId;
 use crate::base::time::Timestamp;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::wal::base::{Base, Span, spans};
-use crate::repo::wal::log::{Gap, Line, Log};
+use crate::repo::wal::latest;
+use crate::repo::wal::log::{Flaw, Gap, Line, Log};
 use crate::repo::wal::name::{File, Stored};
 use crate::store::ObjectMeta;
 
@@ -141,23 +142,28 @@ pub struct Reach {
     pub timeline: u32,
     /// The end of the oldest base backup on it.
     pub from: Option<Timestamp>,
-    /// Its last transaction, or the end of a newer base backup.
+    /// The last transaction that a recovery from the newest base backup reaches, or the end of that backup.
     pub until: Option<Timestamp>,
     /// Each gap within the window, and whether a newer base backup leads past it.
     pub gaps: Vec<(Gap, bool)>,
+    /// Another timeline that may be the one in use, so that `latest` has to ask.
+    pub rival: Option<u32>,
 }
 
 pub fn reach(log: &Log, bases: &[Span], now: Timestamp) -> Reach {
     let own: Vec<Span> = bases.iter().copied().filter(|base| base.system == log.system).collect();
-    let newest = log.newest_line(&own);
+    let newest = latest::newest(log, &own);
     let mut reach = Reach { timeline: newest.map_or(0, |line| line.timeline), ..Reach::default() };
     reach.until = newest.and_then(|line| log.last_commit(line));
+    let rivals = newest.map(|line| latest::rivals(log, line, &own)).unwrap_or_default();
+    reach.rival = rivals.iter().find(|rival| rival.is_open).map(|rival| rival.line.timeline);
     let first_of = |base: &Span| base.end.segment_before(log.size_bits);
+    let mut newest_base = None;
     for Needed { line, bases } in needed(log, &own, now) {
         let (Some(oldest), Some(last)) = (bases.first(), bases.last()) else { continue };
         if Some(line) == newest {
             reach.from = reach.from.into_iter().chain([oldest.finished]).min();
-            reach.until = reach.until.max(Some(last.finished));
+            newest_base = newest_base.max(Some((last.finished, first_of(last), last.is_apart)));
         }
         let mut gaps = log.gaps(line, first_of(oldest));
         // A base backup ends a segment, so the log that has not come as far has stopped coming.
@@ -165,7 +171,19 @@ pub fn reach(log: &Log, bases: &[Span], now: Timestamp) -> Reach {
             log.along(line, first_of(oldest)).last().map_or(first_of(oldest), |(number, ..)| number + 1);
         if last.window.is_some() && next <= first_of(last) {
             let (name, numbers) = (log.name(line, next), next..=first_of(last));
-            gaps.push(Gap { name, numbers, followed: Some(last.finished) });
+            gaps.push(Gap { name, numbers, followed: Some(last.finished), flaw: Flaw::Missing });
+        }
+        if last.is_apart {
+            let number = first_of(last);
+            gaps.insert(
+                0,
+                Gap {
+                    name: log.name(line, number),
+                    numbers: number..=number,
+                    followed: None,
+                    flaw: Flaw::Foreign,
+                },
+            );
         }
         for gap in gaps {
             let is_passed = Some(line) != newest || first_of(last) > *gap.numbers.end();
@@ -174,6 +192,10 @@ pub fn reach(log: &Log, bases: &[Span], now: Timestamp) -> Reach {
                 None => reach.gaps.push((gap, is_passed)),
             }
         }
+    }
+    if let Some((line, (finished, first, is_apart))) = newest.zip(newest_base) {
+        let end = log.gaps(line, first).first().map_or(u64::MAX, |gap| *gap.numbers.start());
+        reach.until = log.last_commit_before(line, end).filter(|_| !is_apart).max(Some(finished));
     }
     reach
 }

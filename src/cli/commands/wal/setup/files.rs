@@ -1,12 +1,13 @@
 //! The files with which a server archives: a key, the repository's address, its access keys, and the script.
 
+use std::fs::File;
 use std::os::unix::fs::MetadataExt as _;
 use std::path::{Path, PathBuf};
 
 use zeroize::Zeroizing;
 
 use crate::base::error_kind::ErrorKind;
-use crate::base::limits;
+
 use crate::base::role::Role;
 use crate::base::time::Clock as _;
 use crate::cli::choosing::own_host;
@@ -15,21 +16,33 @@ use crate::cli::context::{Context, RepositoryChoice};
 use crate::cli::exit::Failure;
 use crate::cli::opening;
 use crate::cli::settings::model::JobSettings;
-use crate::database::archiver::{DIRECTORY, Home};
-use crate::repo::keys::keyring::Keyring;
+use crate::database::client::Source;
+use crate::database::cluster::archiver::{ADDRESSES, DIRECTORY, KEY, address, address_line};
+use crate::database::cluster::home::{Home, NEW};
+use crate::database::cluster::layout::Layout;
+
 use crate::repo::keys::slots::contents::Contents;
 use crate::repo::keys::slots::{NewSlot, create_unlocked};
 use crate::repo::open::Repository;
-use crate::repo::wal::authors::Members;
+use crate::repo::wal::authors::objection_to_key;
 use crate::store::directory_of;
 use crate::store::s3::S3Store;
 use crate::store::s3::options::S3Options;
 use crate::sys::clock::SystemClock;
-use crate::sys::file::{absolute, read_bounded};
+use crate::sys::command::{Input, Invocation};
+use crate::sys::error::SysError;
+use crate::sys::file::absolute;
+use crate::sys::owner::Owner;
+use crate::sys::process;
 use crate::sys::quote;
 use crate::text::escape;
 
-const KEY: &str = "key";
+/// In a container: this program, its loader, and the certificates of this machine's authorities.
+const PROGRAM: &str = "program";
+const LOADER: &str = "loader";
+const AUTHORITIES: &str = "authorities.pem";
+const BUNDLES: [&str; 3] =
+    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
 const SETGID: u32 = 0o2000;
 /// Variables that say how to reach a store, and hold no secret.
 const PASSED_ON: [&str; 9] = [
@@ -44,60 +57,111 @@ const PASSED_ON: [&str; 9] = [
     "NO_PROXY",
 ];
 
-/// Writes the files, and tests them under the server's account.
+/// Writes the files, tests them under the server's account, and only then puts them in place.
 pub fn install(
     home: &Home<'_>,
+    source: &Source,
     repository: &Repository,
     job: &JobSettings,
     context: &Context,
 ) -> Result<(), Failure> {
-    let choice = context.repository(Some(job))?;
-    if !has_key(&home.directory, repository)? {
-        let contents = key(repository, job, context)?.encode();
-        home.write(KEY, str::from_utf8(&contents).unwrap_or_default()).map_err(failed)?;
-    }
-    let credentials = credentials(repository, &choice)?;
-    if !credentials.is_empty() {
-        home.write("credentials", &credentials).map_err(failed)?;
-    }
-    home.write("lifeboat.toml", &configuration(&choice)).map_err(failed)?;
-    home.write("push", &script(!credentials.is_empty(), context)?).map_err(failed)?;
+    let (choice, container) = (context.repository(Some(job))?, source.spec.server.container.as_ref());
     let dirs: Vec<PathBuf> = choice.urls().filter_map(directory_of).map(absolute).collect();
-    let owner = home.owner.filter(|_| !dirs.is_empty());
-    let hint = owner.map_or("reach the store".to_owned(), |(_, group)| {
-        let dirs = dirs.iter().map(quote::printed).collect::<Vec<_>>().join(" ");
-        format!(
-            "write the repository: chgrp -R {group} {dirs} && chmod -R g+rwX {dirs} && find {dirs} -type d \
-             -exec chmod g+s {{}} +"
-        )
-    });
-    let hint = format!("the server's account must be able to run this program, and to {hint}");
-    home.run("--check").map_err(|error| failed(error).context("the server could not archive").hint(&hint))?;
+    let layout = Layout::of_container(container);
+    if let Some(dir) = dirs.iter().find(|dir| layout.inside(dir).is_none()) {
+        let volume = quote::printed(format!("{0}:{0}", dir.display()));
+        return Err(Failure::usage(format!(
+            "the server's container does not have the repository {}",
+            escape::path(dir)
+        ))
+        .hint(format!("make the container anew with the volume {volume}")));
+    }
+    let write = |name: &str, contents: &[u8]| home.write(name, contents, false).map_err(failed);
+    let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;
+    let contents = match usable_key(home, repository, &host)? {
+        Some(contents) => contents,
+        None => Zeroizing::new(key(repository, &host, context)?.encode().to_vec()),
+    };
+    write(KEY, &contents)?;
+    let credentials = credentials(repository, &choice)?;
+    write("credentials", credentials.as_bytes())?;
+    write(ADDRESSES, configuration(&choice, &layout).as_bytes())?;
+    let program = std::env::current_exe().map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
+    let program = if container.is_some() { carry(home, &program)? } else { call(&program)? };
+    write("push", script(&program, !credentials.is_empty(), context).as_bytes())?;
+    let Owner { uid, gid } = home.owner;
+    let is_other = uid != process::own_ids().0 && !dirs.is_empty();
+    let words = dirs.iter().map(quote::printed).collect::<Vec<_>>().join(" ");
+    let share = format!(
+        "chgrp -R {gid} {words} && chmod -R g+rwX {words} && find {words} -type d -exec chmod g+s {{}} +"
+    );
+    let hint = if is_other { format!("write the repository: {share}") } else { "reach the store".to_owned() };
+    let hint =
+        format!("nothing was changed; the server's account must be able to run this program, and to {hint}");
+    home.try_new().map_err(|error| failed(error).context("the server could not archive").hint(&hint))?;
     // Otherwise archiving would stop at the next `key rotate` or `prune`, whose new files it cannot read.
     let is_shared = |dir: &PathBuf| {
-        dir.metadata()
-            .is_ok_and(|stat| owner.is_none_or(|(user, _)| stat.uid() == user) || stat.mode() & SETGID != 0)
+        dir.metadata().is_ok_and(|stat| !is_other || stat.uid() == uid || stat.mode() & SETGID != 0)
     };
     match dirs.iter().find(|dir| !is_shared(dir)) {
         Some(dir) => {
             Err(Failure::usage(format!("new files in {} would not get its group", escape::path(dir)))
                 .hint(hint))
         }
-        None => Ok(()),
+        None => home.install().map_err(failed),
     }
 }
 
-/// True if the server has a key that belongs to `repository`.
-fn has_key(data: &Path, repository: &Repository) -> Result<bool, Failure> {
-    let text = read_bounded(&data.join(DIRECTORY).join(KEY), limits::SLOT_MAX_BYTES).map(Zeroizing::new);
-    let contents = text.ok().and_then(|text| Contents::decode(&text).ok());
-    let keyring = contents.and_then(|it| Keyring::from_contents(it, repository.config(), KEY).ok());
-    let Some(own) = keyring else { return Ok(false) };
-    Ok(Members::load(repository)?.has(&own.signing_key().public(), own.role(), own.label()))
+/// The key that the server has, or that a failed attempt has made, if its log counts for the backups of `host`.
+fn usable_key(
+    home: &Home<'_>,
+    repository: &Repository,
+    host: &str,
+) -> Result<Option<Zeroizing<Vec<u8>>>, Failure> {
+    for contents in [DIRECTORY, NEW].into_iter().filter_map(|dir| home.read(dir, KEY)).map(Zeroizing::new) {
+        if objection_to_key(repository, &contents, host)?.is_none() {
+            return Ok(Some(contents));
+        }
+    }
+    Ok(None)
+}
+
+/// The lines of the script that run `program`, up to its arguments.
+fn call(program: &Path) -> Result<String, Failure> {
+    let not_text = || Failure::usage(format!("{} is not UTF-8", escape::path(program)));
+    Ok(format!("exec {}", quote::script(program.to_str().ok_or_else(not_text)?)))
+}
+
+/// Like `call`, for a container: copies `program` into the data directory, with all that it takes to run in any image.
+fn carry(home: &Home<'_>, program: &Path) -> Result<String, Failure> {
+    let copy = |name: &str, from: &Path| {
+        let file = File::open(from).map_err(|error| SysError::at("read", from, error))?;
+        home.write(name, file, name != AUTHORITIES).map_err(failed)
+    };
+    copy(PROGRAM, program)?;
+    let mut text = String::new();
+    if let Some(bundle) = BUNDLES.iter().map(Path::new).find(|bundle| bundle.is_file()) {
+        copy(AUTHORITIES, bundle)?;
+        text += &format!("export SSL_CERT_FILE=\"$own\"/{AUTHORITIES}\n");
+    }
+    // A program that is linked statically has no such lines.
+    let libraries = Invocation::new("ldd", [program]).without_secrets().run(Input::Nothing, None)?.text();
+    let mut loader = String::new();
+    for line in libraries.lines() {
+        match line.split_whitespace().collect::<Vec<_>>()[..] {
+            [name, "=>", path, _] if !name.contains('/') => copy(name, Path::new(path))?,
+            [path, ..] if path.starts_with('/') => {
+                copy(LOADER, Path::new(path))?;
+                loader = format!("\"$own\"/{LOADER} --library-path \"$own\" ");
+            }
+            _ => {}
+        }
+    }
+    Ok(format!("{text}exec {loader}\"$own\"/{PROGRAM}"))
 }
 
 /// The job's own key, unless that can read data: then a new one of a writer.
-fn key(repository: &Repository, job: &JobSettings, context: &Context) -> Result<Contents, Failure> {
+fn key(repository: &Repository, host: &str, context: &Context) -> Result<Contents, Failure> {
     let keyring = repository.keyring();
     match keyring.role() {
         Role::Writer => Ok(keyring.contents().clone()),
@@ -107,9 +171,8 @@ fn key(repository: &Repository, job: &JobSettings, context: &Context) -> Result<
                 .hint("run this with a writer's key, or a restorer's, which makes one"))
         }
         Role::Restorer => {
-            let host = job.host.clone().map_or_else(|| own_host(context), Ok)?;
             let created = SystemClock.now();
-            let new = NewSlot { role: Role::Writer, label: &host, host: &host, group: None, created };
+            let new = NewSlot { role: Role::Writer, label: host, host, group: None, created };
             let (slot, contents) = create_unlocked(repository.client(), keyring, &new, &opening::prompts())?;
             context.output.note(&format!("the server gets a writer's key of its own: {slot}"));
             Ok(contents)
@@ -133,42 +196,35 @@ fn credentials(repository: &Repository, choice: &RepositoryChoice) -> Result<Zer
     Ok(text)
 }
 
-fn configuration(choice: &RepositoryChoice) -> String {
+fn configuration(choice: &RepositoryChoice, layout: &Layout) -> String {
     // A string of JSON is one of TOML too.
     let quoted = |text: &str| serde_json::Value::from(text).to_string();
-    let url =
-        |url: &str| quoted(&directory_of(url).map_or(url.into(), |dir| absolute(dir).display().to_string()));
-    let mut text = format!("[repository.archive]\nurl = {}\n", url(&choice.url));
+    let url = |url: &str| address_line(&address(url, layout).unwrap_or_default());
+    let mut text = format!("[repository.archive]\n{}", url(&choice.url));
     text.extend(choice.tuning.upload_bytes_per_second.map(|limit| format!("limit_upload = {limit}\n")));
     text.extend(choice.set.write_quorum.map(|quorum| format!("write_quorum = {quorum}\n")));
     for (at, replica) in choice.replicas.iter().enumerate() {
         let prefix = if at == 0 { "replica_" } else { "" };
-        text.extend(
-            (at > 0).then(|| format!("[[repository.archive.replica]]\nurl = {}\n", url(&replica.url))),
-        );
+        text.extend((at > 0).then(|| format!("[[repository.archive.replica]]\n{}", url(&replica.url))));
         let (name, role) = (quoted(&replica.name), quoted(replica.role.as_str()));
         text += &format!("{prefix}name = {name}\n{prefix}role = {role}\n");
     }
     text
 }
 
-fn script(has_credentials: bool, context: &Context) -> Result<String, Failure> {
-    let program = std::env::current_exe().map_err(|error| Failure::of(ErrorKind::Failed, &error))?;
-    let program =
-        program.to_str().ok_or_else(|| Failure::usage(format!("{} is not UTF-8", escape::path(&program))))?;
+fn script(program: &str, has_credentials: bool, context: &Context) -> String {
     let mut text =
         "# Written by `lifeboat wal setup --apply`. The server runs this in its data directory.\n".to_owned();
     for name in PASSED_ON {
         let value = context.environment.get(name).and_then(|value| value.to_str());
         text.extend(value.map(|value| format!("export {name}={}\n", quote::script(value))));
     }
-    let own = format!("\"$PWD\"/{DIRECTORY}");
+    text += "case $0 in /*) own=${0%/*} ;; *) own=$PWD/${0%/*} ;; esac\n";
+    let own = "\"$own\"";
     text.extend(has_credentials.then(|| format!("export AWS_SHARED_CREDENTIALS_FILE={own}/credentials\n")));
     // Base backups leave out what is named like temporary files, and would stumble over receipts that go.
-    text += &format!(
-        "exec {} wal push --config {own}/lifeboat.toml --repo archive --key {own}/{KEY} \\\n  \
-         --state-dir {own}/pgsql_tmp --cache-dir {own}/pgsql_tmp \"$@\"\n",
-        quote::script(program)
-    );
-    Ok(text)
+    text + &format!(
+        "{program} wal push --config {own}/{ADDRESSES} --repo archive --key {own}/{KEY} \\\n  \
+         --state-dir {own}/pgsql_tmp --cache-dir {own}/pgsql_tmp \"$@\"\n"
+    )
 }

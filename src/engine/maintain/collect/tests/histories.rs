@@ -114,9 +114,9 @@ impl History {
             details: details.map(|(name, value)| (name.to_owned(), value)).into(),
             ..Attachment::default()
         });
-        let summary = Summary { size_bits: SIZE_BITS, last_commit: None, has_point: false };
+        let summary = Summary { size_bits: SIZE_BITS, ..Summary::default() };
         let key =
-            Stored::key_for(SYSTEM, &segment_name(1, number, SIZE_BITS), &[0; 16], Some(summary)).unwrap();
+            Stored::key_for(SYSTEM, &segment_name(1, number, SIZE_BITS), &[0; 16], Some(summary), 1).unwrap();
         self.afar(2).client().create(&key, Bytes::from_static(b"log")).unwrap();
         self.log.push((key, job, self.made.len()));
         self.back_up(2);

@@ -8,7 +8,6 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use crate::base::moment;
-use crate::base::time::Timestamp;
 use crate::repo::layout::host_for_key;
 use crate::repo::snapshot::Snapshot;
 use crate::repo::snapshot::attachment::{Attachment, KIND_DATABASE};
@@ -88,11 +87,8 @@ impl FromStr for SnapshotName {
         let base = match base {
             "latest" => Base::Latest,
             _ if is_id && (ID_DIGITS_MIN..=32).contains(&base.len()) => Base::Id(base.to_ascii_lowercase()),
-            // Only the syntax is checked here, so any value will do for the current time.
-            _ => match moment::parse(base, Timestamp { seconds: 1 << 31, nanos: 0 }) {
-                Ok(_) => Base::Time(base.to_owned()),
-                Err(_) => return Err(expected()),
-            },
+            _ if moment::has_day(base) => Base::Time(base.to_owned()),
+            _ => return Err(expected()),
         };
         Ok(Self { base, host, job, back })
     }

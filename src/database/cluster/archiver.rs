@@ -9,24 +9,33 @@ use std::path::PathBuf;
 use serde::Deserialize;
 
 use crate::database::client::Source;
+use crate::database::cluster::layout::Layout;
 use crate::database::postgres::psql;
 use crate::repo::snapshot::attachment::ContributeError;
-use crate::sys::command::Invocation;
+use crate::store::directory_of;
+use crate::sys::file::absolute;
 
 /// The directory in the data directory, and the command that the server runs from the data directory.
 pub const DIRECTORY: &str = "lifeboat";
 pub const COMMAND: &str = "sh lifeboat/push %p";
+/// The files in it with the key, and with the addresses of the stores.
+pub const KEY: &str = "key";
+pub const ADDRESSES: &str = "lifeboat.toml";
+/// Asks a primary for its position, and says what is wrong if the repository has more than that.
+pub const POSITION: &str = "SELECT to_json(pg_current_wal_insert_lsn()::text)";
+pub const FOREIGN: &str = "the repository has another server's log for this timeline, as after a clone or a rollback of the \
+    machine; `lifeboat man point-in-time` says how to give this one a timeline of its own";
 /// How long a quiet server may keep a transaction out of the archive.
 pub const TIMEOUT: &str = "60s";
 
-/// Creates a private file from the input, in one step.
-const WRITE: &str = r#"
-set -e
-umask 077
-mkdir -p -- "${1%/*}"
-cat > "$1.new"
-sync -- "$1.new"
-mv -fT -- "$1.new" "$1""#;
+/// Asks for an [`Archiving`].
+pub const QUERY: &str = "SELECT json_build_object('system', (SELECT system_identifier::text FROM pg_control_system()), \
+    'directory', s->'data_directory', 'wal_level', s->'wal_level', 'mode', s->'archive_mode', \
+    'command', s->'archive_command', 'library', s->'archive_library', \
+    'timeout_seconds', (s->>'archive_timeout')::int, 'is_standby', pg_is_in_recovery(), \
+    'failing', (SELECT last_failed_wal FROM pg_stat_archiver \
+                WHERE last_failed_time > coalesce(last_archived_time, '-infinity'))) \
+    FROM (SELECT json_object_agg(name, setting) AS s FROM pg_settings) AS settings";
 
 /// What a server says of its archiving. A user who is no administrator is not shown the directory.
 #[derive(Clone, Debug, Deserialize)]
@@ -42,8 +51,6 @@ pub struct Archiving {
     pub is_standby: bool,
     /// The file at which the archiver has failed last, unless it has succeeded since.
     pub failing: Option<String>,
-    /// The time of day, in microseconds since 1970.
-    pub now_micros: i64,
 }
 
 impl Archiving {
@@ -76,7 +83,25 @@ impl Archiving {
 
 /// The statement that makes one of [`Archiving::changes`].
 pub fn statement((name, value): (&str, &str)) -> String {
-    format!("ALTER SYSTEM SET {name} = '{value}';")
+    format!("ALTER SYSTEM SET {name} = '{}';", value.replace('\'', "''"))
+}
+
+/// The address `url` of a store, as the server of `layout` needs it; `None` for a directory that it cannot see.
+pub fn address(url: &str, layout: &Layout) -> Option<String> {
+    directory_of(url)
+        .map_or(Some(url.to_owned()), |dir| Some(layout.inside(&absolute(dir))?.display().to_string()))
+}
+
+/// The line of the file [`ADDRESSES`] that names a store.
+pub fn address_line(address: &str) -> String {
+    // A string of JSON is one of TOML too.
+    format!("url = {}\n", serde_json::Value::from(address))
+}
+
+/// Says which of the job's stores, given by their `addresses`, the archiver with the file `text` leaves out.
+pub fn missing_store(text: &str, mut addresses: impl Iterator<Item = String>) -> Option<String> {
+    let missing = addresses.find(|address| !text.contains(&address_line(address)))?;
+    Some(format!("the archiver does not store the log in {}", missing.split('?').next().unwrap_or_default()))
 }
 
 impl Source {
@@ -85,21 +110,7 @@ impl Source {
     }
 
     pub fn archiving(&self) -> Result<Archiving, ContributeError> {
-        let setting = |name: &str| format!("(SELECT setting FROM pg_settings WHERE name = '{name}')");
-        let answer = self.sql(&format!(
-            "SELECT json_build_object('system', (SELECT system_identifier::text FROM pg_control_system()), \
-             'directory', {}, 'wal_level', {}, 'mode', {}, 'command', {}, 'library', {}, \
-             'timeout_seconds', {}::int, 'is_standby', pg_is_in_recovery(), \
-             'failing', (SELECT last_failed_wal FROM pg_stat_archiver \
-                         WHERE last_failed_time > coalesce(last_archived_time, '-infinity')), \
-             'now_micros', (extract(epoch FROM clock_timestamp()) * 1000000)::bigint)",
-            setting("data_directory"),
-            setting("wal_level"),
-            setting("archive_mode"),
-            setting("archive_command"),
-            setting("archive_library"),
-            setting("archive_timeout"),
-        ))?;
+        let answer = self.sql(QUERY)?;
         serde_json::from_str(&answer)
             .map_err(|error| ContributeError(format!("unexpected answer from psql: {error}")))
     }
@@ -107,32 +118,5 @@ impl Source {
     /// Writes a restore point, ends the segment that has it, and returns that segment's name.
     pub fn finish_segment(&self) -> Result<String, ContributeError> {
         self.sql("SELECT pg_walfile_name(pg_switch_wal()) FROM pg_create_restore_point('lifeboat wal setup')")
-    }
-}
-
-/// A server's data directory on this machine. All that is done in it is done by its owner, who could
-/// otherwise lead root astray with a link.
-pub struct Home<'a> {
-    pub source: &'a Source,
-    pub directory: PathBuf,
-    /// The owner's uid and gid, unless they are ours.
-    pub owner: Option<(u32, u32)>,
-}
-
-impl Home<'_> {
-    fn shell(&self, arguments: &[&str], input: &str) -> Result<String, ContributeError> {
-        let mut invocation = Invocation::new("/bin/sh", arguments).variable("PATH", "/usr/bin:/bin");
-        (invocation.user, invocation.clean_environment) = (self.owner, true);
-        invocation.environment.directory = Some(self.directory.clone());
-        self.source.ask(invocation, input)
-    }
-
-    pub fn write(&self, name: &str, contents: &str) -> Result<(), ContributeError> {
-        self.shell(&["-c", WRITE, "sh", &format!("{DIRECTORY}/{name}")], contents).map(drop)
-    }
-
-    /// Runs the server's command with `argument` in the place of a file.
-    pub fn run(&self, argument: &str) -> Result<String, ContributeError> {
-        self.shell(&[&format!("{DIRECTORY}/push"), argument], "")
     }
 }

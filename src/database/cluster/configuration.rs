@@ -1,0 +1,267 @@
+//! A server's configuration files: finds all that they include, and gathers them for a copy of the cluster.
+//!
+//! The server names only the files in which it has found a setting, and does not start without the others. So the
+//! includes are followed here.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use crate::database::cluster::layout::{ConfigurationPaths, joined};
+
+/// The server's own limit on includes within includes.
+const DEPTH_MAX: usize = 10;
+/// Debian keeps these beside `postgresql.conf`.
+const COMPANIONS: [&str; 3] = ["start.conf", "pg_ctl.conf", "environment"];
+/// Settings that name a place which the server writes to, or takes its identity from.
+const PLACES: [&str; 5] = ["data_directory", "config_file", "hba_file", "ident_file", "external_pid_file"];
+/// These do so only if the path leads out of the data directory.
+const DIRECTORIES: [&str; 2] = ["log_directory", "stats_temp_directory"];
+
+/// Where files are read from. Both methods give `None` for what is missing or closed.
+pub trait Reader {
+    fn read(&mut self, path: &Path) -> Option<Vec<u8>>;
+    fn list(&mut self, directory: &Path) -> Option<Vec<String>>;
+}
+
+#[derive(Clone, Debug)]
+pub struct Configuration {
+    pub paths: ConfigurationPaths,
+    pub files: BTreeMap<PathBuf, Vec<u8>>,
+}
+
+/// The name, in lower case, and the value of the setting or directive in `line`.
+pub fn setting(line: &[u8]) -> Option<(String, String)> {
+    let line = String::from_utf8_lossy(line);
+    let line = line.trim_start();
+    let (name, rest) = line.split_at(line.find(|c: char| !c.is_alphanumeric() && !"_.".contains(c))?);
+    let rest = rest.trim_start().trim_start_matches('=').trim_start();
+    let mut letters = rest.chars().peekable();
+    let quote = letters.next_if(|first| matches!(first, '\'' | '"'));
+    let mut value = String::new();
+    while let Some(letter) = letters.next() {
+        match (letter, quote) {
+            ('\\', Some('\'')) => value.extend(letters.next()),
+            (_, Some(quote)) if letter == quote && letters.next_if_eq(&quote).is_none() => break,
+            (_, None) if letter.is_whitespace() || letter == '#' => break,
+            _ => value.push(letter),
+        }
+    }
+    (!name.is_empty()).then(|| (name.to_lowercase(), value))
+}
+
+/// The line that gives `name` the `value`.
+pub fn line(name: &str, value: &str) -> String {
+    format!("{name} = '{}'\n", value.replace('\\', "\\\\").replace('\'', "''").replace('\n', "\\n"))
+}
+
+pub fn lines(text: &[u8]) -> impl Iterator<Item = &[u8]> {
+    text.split_inclusive(|byte| *byte == b'\n')
+}
+
+/// True if a copy of the cluster must not have this setting of the original.
+pub fn names_place(name: &str, value: &str) -> bool {
+    PLACES.contains(&name) || DIRECTORIES.contains(&name) && leaves(value)
+}
+
+fn leaves(path: &str) -> bool {
+    path.starts_with('/') || path.split('/').any(|name| name == "..")
+}
+
+/// `text` with the settings for which `is_unwanted` holds made comments.
+pub fn without(text: &[u8], is_unwanted: impl Fn(&str, &str) -> bool) -> Vec<u8> {
+    let mut kept = Vec::new();
+    for line in lines(text) {
+        let is_unwanted = setting(line).is_some_and(|(name, value)| is_unwanted(&name, &value));
+        push(&mut kept, if is_unwanted { "# of the original: " } else { "" }, line);
+    }
+    kept
+}
+
+fn push(text: &mut Vec<u8>, prefix: &str, line: &[u8]) {
+    text.extend([prefix.as_bytes(), line.strip_suffix(b"\n").unwrap_or(line), b"\n"].concat());
+}
+
+/// The lists of names that `file` refers to as `@NAME`, as `pg_hba.conf` may.
+fn lists(file: &Path, text: &[u8]) -> Vec<(String, PathBuf)> {
+    let text = String::from_utf8_lossy(text);
+    let rules = text.lines().filter_map(|line| line.split('#').next());
+    let names = rules.flat_map(|rule| rule.split([' ', '\t', ','])).filter_map(|word| word.strip_prefix('@'));
+    names.map(|name| (name.to_owned(), beside(file, name))).collect()
+}
+
+fn beside(file: &Path, name: &str) -> PathBuf {
+    joined(file.parent().unwrap_or(file), name)
+}
+
+fn is_included(name: &str) -> bool {
+    name.ends_with(".conf") && !name.starts_with('.')
+}
+
+impl Configuration {
+    /// Reads the files at `paths` with all that they include, and the files `more`.
+    pub fn read(paths: ConfigurationPaths, more: Vec<PathBuf>, reader: &mut dyn Reader) -> Self {
+        let companions = COMPANIONS.map(|name| beside(&paths.main, name));
+        let mut waiting: Vec<PathBuf> = paths.each().map(|(_, path)| path.to_owned()).into();
+        let mut found = Self { paths, files: BTreeMap::new() };
+        while let Some(file) = waiting.pop() {
+            let is_new = !found.files.contains_key(&file);
+            let Some(text) = is_new.then(|| reader.read(&file)).flatten() else { continue };
+            for (name, value) in lines(&text).filter_map(setting) {
+                let path = beside(&file, &value);
+                match name.as_str() {
+                    "include" | "include_if_exists" => waiting.push(path),
+                    "include_dir" => {
+                        let names = reader.list(&path).unwrap_or_default();
+                        waiting.extend(
+                            names.iter().filter(|name| is_included(name)).map(|name| path.join(name)),
+                        );
+                        found.paths.directories.push(path);
+                    }
+                    _ => {}
+                }
+            }
+            waiting.extend(lists(&file, &text).into_iter().map(|(_, path)| path));
+            found.files.insert(file, text);
+        }
+        found.files.extend(
+            companions.into_iter().chain(more).filter_map(|file| Some((file.clone(), reader.read(&file)?))),
+        );
+        found
+    }
+
+    /// The files that make a copy of the data directory `data` start by itself, by their paths in it. They name no
+    /// place of the original. What lay outside is written into the file that included it.
+    pub fn gathered(&self, data: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
+        let mut gathered = BTreeMap::new();
+        let usual = ConfigurationPaths::usual(data);
+        for ((_, file), (_, place)) in self.paths.each().into_iter().zip(usual.each()) {
+            self.gather(file, place, data, 0, &mut gathered);
+        }
+        gathered
+    }
+
+    fn gather(
+        &self,
+        file: &Path,
+        place: &Path,
+        data: &Path,
+        depth: usize,
+        into: &mut BTreeMap<PathBuf, Vec<u8>>,
+    ) {
+        let (true, Ok(name)) = (self.files.contains_key(file), place.strip_prefix(data)) else { return };
+        let text = self.expanded(file, file == place, data, depth, into);
+        for (list, path) in lists(file, &text).into_iter().filter(|(list, _)| !leaves(list)) {
+            into.extend(self.files.get(&path).map(|names| (name.with_file_name(list), names.clone())));
+        }
+        into.insert(name.to_owned(), without(&text, names_place));
+    }
+
+    /// The text of `file`, with its includes written out unless they and the file stay where they are.
+    fn expanded(
+        &self,
+        file: &Path,
+        stays: bool,
+        data: &Path,
+        depth: usize,
+        into: &mut BTreeMap<PathBuf, Vec<u8>>,
+    ) -> Vec<u8> {
+        let mut text = Vec::new();
+        for line in lines(self.files.get(file).map_or(&[], Vec::as_slice)) {
+            let (name, value) = setting(line).unwrap_or_default();
+            let path = beside(file, &value);
+            let is_meant = |other: &&PathBuf| match name.as_str() {
+                "include_dir" => {
+                    other.parent() == Some(&path)
+                        && is_included(&other.file_name().unwrap_or_default().to_string_lossy())
+                }
+                _ => **other == path,
+            };
+            if !["include", "include_if_exists", "include_dir"].contains(&name.as_str()) {
+                push(&mut text, "", line);
+                continue;
+            }
+            let both_stay = stays && !leaves(&value);
+            push(&mut text, if both_stay { "" } else { "# follows here: " }, line);
+            for other in self.files.keys().filter(is_meant).filter(|_| depth < DEPTH_MAX) {
+                if both_stay {
+                    self.gather(other, other, data, depth + 1, into);
+                } else {
+                    text.extend(self.expanded(other, false, data, depth + 1, into));
+                }
+            }
+        }
+        text
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    impl Reader for BTreeMap<&str, &str> {
+        fn read(&mut self, path: &Path) -> Option<Vec<u8>> {
+            self.get(path.to_str()?).map(|text| text.as_bytes().to_vec())
+        }
+
+        fn list(&mut self, directory: &Path) -> Option<Vec<String>> {
+            let names = self.keys().filter_map(|path| Path::new(path).strip_prefix(directory).ok());
+            Some(names.map(|name| name.display().to_string()).collect())
+        }
+    }
+
+    /// The lines of each gathered file that are no comments.
+    fn gathered(directory: &str, files: &[(&'static str, &'static str)]) -> BTreeMap<String, String> {
+        let paths = ConfigurationPaths::usual(Path::new(directory));
+        let found =
+            Configuration::read(paths, Vec::new(), &mut files.iter().copied().collect::<BTreeMap<_, _>>());
+        let active = |text: Vec<u8>| {
+            let text = String::from_utf8(text).unwrap();
+            text.lines().filter(|line| !line.starts_with('#')).collect::<Vec<_>>().join("; ")
+        };
+        found
+            .gathered(Path::new("/data"))
+            .into_iter()
+            .map(|(name, text)| (name.display().to_string(), active(text)))
+            .collect()
+    }
+
+    #[test]
+    fn settings_are_read_as_the_server_reads_them() {
+        for (text, value) in [("A = 'x''y\\\\' # z", "x'y\\"), ("a=1#2", "1"), (" a\t\"b c\"", "b c")] {
+            assert_eq!(setting(text.as_bytes()), Some(("a".into(), value.into())), "{text}");
+            assert_eq!(setting(line("a", value).as_bytes()), Some(("a".into(), value.into())));
+        }
+        assert_eq!(setting(b"# a = 1"), None);
+    }
+
+    #[test]
+    fn a_copy_gets_every_included_setting_in_order_and_no_place_of_the_original() {
+        let found = gathered(
+            "/etc/pg",
+            &[
+                ("/etc/pg/postgresql.conf", "data_directory = '/data'\na = 1\ninclude_dir 'conf.d'\nd = 4"),
+                ("/etc/pg/conf.d/2.conf", "c = 3\nlog_directory = '/var/log'"),
+                ("/etc/pg/conf.d/1.conf", "include '../../b'\ninclude_if_exists 'none'"),
+                ("/etc/pg/conf.d/1.conf.old", "never = 1"),
+                ("/etc/b", "b = 2"),
+                ("/etc/pg/pg_hba.conf", "local all @admins peer"),
+                ("/etc/pg/admins", "ann"),
+            ],
+        );
+        assert_eq!(found["postgresql.conf"], "a = 1; b = 2; c = 3; d = 4");
+        assert_eq!((&*found["pg_hba.conf"], &*found["admins"]), ("local all @admins peer", "ann"));
+    }
+
+    #[test]
+    fn includes_inside_the_data_directory_stay() {
+        let main = "include 'own.conf'\ninclude '/data/other.conf'\nlog_directory = log";
+        let files = [
+            ("/data/postgresql.conf", main),
+            ("/data/own.conf", "hba_file = '/x'\na = 1"),
+            ("/data/other.conf", "b = 2"),
+        ];
+        let found = gathered("/data", &files);
+        assert_eq!(found["postgresql.conf"], "include 'own.conf'; b = 2; log_directory = log");
+        assert_eq!(found["own.conf"], "a = 1");
+    }
+}

@@ -1,0 +1,134 @@
+//! The places of a cluster, and what its server needs to start again. The manifest of a base backup holds it.
+
+use std::collections::BTreeMap;
+use std::path::{Component, Path, PathBuf};
+
+use serde::{Deserialize, Serialize};
+
+use crate::sys::owner::Owner;
+use crate::system::container::inside::Found;
+
+/// The directories of a base backup that hold the data directory and the tablespaces.
+pub const DATA: &str = "data";
+pub const TABLESPACES: &str = "tablespaces";
+/// Base backups of any program leave out what begins with this, like the server's temporary files.
+pub const UNSAVED: &str = "pgsql_tmp";
+
+/// All paths are as the server sees them. A base backup of an earlier release has only the data directory.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Layout {
+    pub data: PathBuf,
+    /// Where `pg_wal` leads, if it is a link.
+    pub log: Option<PathBuf>,
+    pub tablespaces: Vec<Tablespace>,
+    /// The name of the cluster's own directory in each tablespace, such as `PG_15_202209061`.
+    pub version_directory: String,
+    pub configuration: Option<ConfigurationPaths>,
+    /// The values in force of the settings that a recovery asks about.
+    pub settings: BTreeMap<String, String>,
+    /// The settings that the server's command line gave, and so no file has.
+    pub options: BTreeMap<String, String>,
+    pub has_subscriptions: bool,
+    /// The server's account, its name on this machine, and the mode of the data directory.
+    pub owner: Option<Owner>,
+    pub account: Option<String>,
+    pub mode: Option<u32>,
+    /// For a server in a container: where this machine has the directories that are mounted there.
+    pub mounts: Option<BTreeMap<PathBuf, PathBuf>>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct Tablespace {
+    pub oid: u32,
+    pub name: String,
+    pub location: PathBuf,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct ConfigurationPaths {
+    pub main: PathBuf,
+    pub hba: PathBuf,
+    pub ident: PathBuf,
+    /// Those that `include_dir` names, which must exist even if they are empty.
+    #[serde(default)]
+    pub directories: Vec<PathBuf>,
+}
+
+impl ConfigurationPaths {
+    /// Those of a server that is started with `-D directory`.
+    pub fn usual(directory: &Path) -> Self {
+        let [main, hba, ident] =
+            ["postgresql.conf", "pg_hba.conf", "pg_ident.conf"].map(|name| directory.join(name));
+        Self { main, hba, ident, directories: Vec::new() }
+    }
+
+    /// Each of the three files with the setting that names it.
+    pub fn each(&self) -> [(&'static str, &Path); 3] {
+        [("config_file", &self.main), ("hba_file", &self.hba), ("ident_file", &self.ident)]
+    }
+}
+
+impl Layout {
+    /// A layout that has only the mounts of `container`.
+    pub fn of_container(container: Option<&Found>) -> Self {
+        let mounts = |found: &Found| {
+            let mounts = found.container.mounts.iter();
+            mounts
+                .filter_map(|mount| Some((PathBuf::from(&mount.target), mount.path_outside.clone()?)))
+                .collect()
+        };
+        Self { mounts: container.map(mounts), ..Self::default() }
+    }
+
+    /// The files for TLS that lie outside the data directory, each with its setting.
+    pub fn certificates(&self) -> impl Iterator<Item = (&str, PathBuf)> {
+        let named = self
+            .settings
+            .iter()
+            .filter(|(name, _)| name.starts_with("ssl_") && self.setting("ssl") == Some("on"));
+        named
+            .map(|(name, path)| (name.as_str(), joined(&self.data, path)))
+            .filter(|(_, path)| !path.starts_with(&self.data))
+    }
+    /// Where this machine has the server's `path`; `None` if it is only inside a container.
+    pub fn outside(&self, path: &Path) -> Option<PathBuf> {
+        self.mounts.as_ref().map_or(Some(path.to_owned()), |mounts| moved(path, mounts.iter()))
+    }
+
+    /// The reverse of `outside`.
+    pub fn inside(&self, path: &Path) -> Option<PathBuf> {
+        let Some(mounts) = &self.mounts else { return Some(path.to_owned()) };
+        moved(path, mounts.iter().map(|(inside, outside)| (outside, inside)))
+    }
+
+    pub fn setting(&self, name: &str) -> Option<&str> {
+        self.settings.get(name).map(String::as_str).filter(|value| !value.is_empty())
+    }
+
+    /// The directories that a server of this cluster writes to, as this machine has them.
+    pub fn directories(&self) -> Vec<PathBuf> {
+        let spaces = self.tablespaces.iter().map(|space| space.location.join(&self.version_directory));
+        let all = [self.data.clone()].into_iter().chain(self.log.clone()).chain(spaces);
+        all.filter(|path| path.is_absolute()).filter_map(|path| self.outside(&path)).collect()
+    }
+}
+
+/// `path` after the longest of the directories in `moves` that holds it has moved.
+pub fn moved<'a>(path: &Path, moves: impl Iterator<Item = (&'a PathBuf, &'a PathBuf)>) -> Option<PathBuf> {
+    let holders = moves.filter_map(|(from, to)| Some((path.strip_prefix(from).ok()?, to)));
+    let (rest, to) = holders.min_by_key(|(rest, _)| rest.as_os_str().len())?;
+    Some(to.components().chain(rest.components()).collect())
+}
+
+/// `path` as seen from `directory`, without `.` and `..`.
+pub fn joined(directory: &Path, path: impl AsRef<Path>) -> PathBuf {
+    let mut whole = PathBuf::new();
+    for name in directory.join(path).components() {
+        match name {
+            Component::ParentDir => drop(whole.pop()),
+            name => whole.push(name),
+        }
+    }
+    whole
+}

@@ -1,0 +1,91 @@
+//! Restores a base backup, replays the log on it, and puts the result in its places.
+//!
+//! All is prepared beside the places, and moved there at the very end, so a failure leaves an old cluster as it was.
+//! Only a delta works in the old cluster's own files. Until it is finished, no server starts on a cluster: its
+//! `postgresql.auto.conf` asks for a library that does not exist.
+
+mod error;
+mod fetch;
+mod journal;
+mod place;
+mod replay;
+mod server;
+mod settings;
+mod site;
+mod start;
+mod swap;
+
+use std::path::PathBuf;
+
+use serde::Serialize;
+
+use crate::browse::reading::Reading;
+use crate::database::cluster::recover::fetch::Fetched;
+use crate::database::cluster::recover::replay::Replayed;
+use crate::database::cluster::recover::server::Server;
+use crate::database::cluster::recover::settings::Settled;
+use crate::database::cluster::recover::site::Site;
+use crate::repo::snapshot::Snapshot;
+use crate::repo::snapshot::attachment::Attachment;
+use crate::restore::guard::Guards;
+use crate::sys::command::Invocation;
+use crate::system::action::CommandLine;
+use crate::system::action::recovery::Recovery;
+
+pub use crate::database::cluster::recover::error::RecoveryError;
+
+/// Where a recovery takes its files from, and how it runs programs.
+pub struct Supply<'a> {
+    pub reading: Reading<'a>,
+    pub snapshot: &'a Snapshot,
+    pub dump: &'a Attachment,
+    pub guards: Guards<'a>,
+    pub trusts_removed_keys: bool,
+    pub prepare: &'a dyn Fn(&CommandLine) -> Result<Invocation, RecoveryError>,
+}
+
+/// A cluster that is in its places.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+pub struct Recovered {
+    /// The command that starts its server; `None` in a sandbox.
+    pub start: Option<String>,
+    /// Its directories, the data directory first.
+    pub places: Vec<String>,
+    /// Where all is kept that was there before.
+    pub kept: Vec<String>,
+    /// What is different from the original.
+    pub remarks: Vec<String>,
+    /// Why its server does not start with its own settings.
+    pub flaw: Option<String>,
+}
+
+impl Recovered {
+    /// What to tell the user, apart from the flaw; the command comes last.
+    pub fn advice(&self) -> impl Iterator<Item = String> {
+        let kept = (!self.kept.is_empty())
+            .then(|| format!("what was there before is kept in {}", self.kept.join(", ")));
+        self.remarks
+            .iter()
+            .cloned()
+            .chain(kept)
+            .chain(self.start.iter().map(|start| format!("start it with: {start}")))
+    }
+}
+
+pub fn recover(recovery: &Recovery, supply: &Supply<'_>) -> Result<Recovered, RecoveryError> {
+    let layout = fetch::layout(supply)?;
+    let mut server = Server::choose(recovery, &layout, supply)?;
+    if recovery.replay.is_some() {
+        server.find_programs()?;
+    }
+    let mut site = Site::claim(recovery, layout, server.owner, supply)?;
+    let fetched: Fetched = fetch::files(&mut site, &mut server, supply)?;
+    let replayed: Replayed = replay::replay(&mut site, &mut server, &fetched, supply)?;
+    let mut settled: Settled = settings::settle(&site, &fetched, &replayed, server.major, supply)?;
+    let mut kept: Vec<PathBuf> = swap::put_in_place(&mut site)?;
+    kept.extend(settled.finish(&site)?);
+    let shown = |paths: Vec<PathBuf>| paths.iter().map(|path| path.display().to_string()).collect();
+    let recovered =
+        Recovered { places: shown(site.directories()), kept: shown(kept), ..Recovered::default() };
+    Ok(start::complete(recovered, &site, &mut server, settled, (supply.dump, replayed.has_run)))
+}

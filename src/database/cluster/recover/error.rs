@@ -1,0 +1,62 @@
+//! Why a recovery was refused or has failed.
+
+use std::io;
+use std::path::Path;
+
+use crate::base::error_kind::{ErrorKind, chain};
+use crate::browse::error::BrowseError;
+use crate::repo::wal::error::WalError;
+use crate::restore::error::RestoreError;
+use crate::restore::source::SourceError;
+use crate::sys::error::SysError;
+use crate::system::action::task::Cause;
+use crate::text::escape;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RecoveryError {
+    pub kind: ErrorKind,
+    pub why: String,
+    pub cause: Option<Cause>,
+}
+
+impl RecoveryError {
+    pub fn new(kind: ErrorKind, why: impl Into<String>) -> Self {
+        Self { kind, why: why.into(), cause: None }
+    }
+
+    pub fn failed(why: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Failed, why)
+    }
+
+    pub fn usage(why: impl Into<String>) -> Self {
+        Self::new(ErrorKind::Usage, why)
+    }
+
+    pub fn because(self, cause: Cause) -> Self {
+        Self { cause: Some(cause), ..self }
+    }
+}
+
+/// The error of trying to `act` on `path`.
+pub fn cannot(act: &'static str, path: &Path) -> impl Fn(io::Error) -> RecoveryError + use<> {
+    let path = escape::path(path).to_string();
+    move |error| RecoveryError::failed(format!("cannot {act} {path}: {error}"))
+}
+
+macro_rules! from_errors {
+    ($($error:ty),*) => {$(
+        impl From<$error> for RecoveryError {
+            fn from(error: $error) -> Self {
+                Self::new(error.kind(), chain(&error))
+            }
+        }
+    )*};
+}
+
+from_errors!(BrowseError, RestoreError, SysError, WalError);
+
+impl From<SourceError> for RecoveryError {
+    fn from(error: SourceError) -> Self {
+        Self::new(error.kind, chain(&error))
+    }
+}

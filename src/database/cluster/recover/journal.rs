@@ -1,0 +1,49 @@
+//! The journal of the renames that put a cluster in its places.
+//!
+//! `PG_VERSION` leaves first and arrives last, so no server starts on a mixture. If it is missing after a crash, the
+//! next recovery plays the journal backwards.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use crate::database::cluster::recover::error::{RecoveryError, cannot};
+use crate::database::cluster::recover::place::{ASIDE, Place, exists, remove};
+use crate::sys::exact_path::ExactPath;
+use crate::sys::owner::Owner;
+
+pub const VERSION: &str = "PG_VERSION";
+/// In the stage of the data directory: the journal, and the links that the old cluster gets.
+pub const WORK: &str = "pgsql_tmp.lifeboat-moves";
+
+pub type Move = (ExactPath, ExactPath);
+
+pub fn journal(stage: &Path) -> PathBuf {
+    stage.join(WORK).join("journal")
+}
+
+pub fn is_under_way(data: &Place) -> bool {
+    !exists(&data.dir.join(VERSION)) && data.stages().iter().any(|stage| exists(&journal(stage)))
+}
+
+/// Takes back the moves of an attempt that has not finished them.
+pub fn undo(data: &Place, owner: Owner) -> Result<(), RecoveryError> {
+    for path in data.stages().iter().filter(|_| is_under_way(data)).map(|stage| journal(stage)) {
+        let moves: Vec<Move> =
+            fs::read(&path).ok().and_then(|text| serde_json::from_slice(&text).ok()).unwrap_or_default();
+        for (ExactPath(from), ExactPath(to)) in
+            moves.iter().rev().filter(|(from, to)| exists(&to.0) && !exists(&from.0))
+        {
+            owner.act(|| fs::rename(to, from)).map_err(cannot("move back", to))?;
+        }
+        // What was made to hold the old cluster is empty again.
+        let is_aside =
+            |dir: &&Path| dir.extension().is_some_and(|end| end.to_string_lossy().starts_with(ASIDE));
+        moves
+            .iter()
+            .filter_map(|(_, to)| to.0.parent())
+            .filter(is_aside)
+            .for_each(|dir| drop(fs::remove_dir(dir)));
+        remove(&path).map_err(cannot("remove", &path))?;
+    }
+    Ok(())
+}

@@ -1,0 +1,292 @@
+//! Runs PostgreSQL's programs on a cluster that is being recovered, as its account.
+//!
+//! That account may be unable to reach the directory, as below root's home or in a sandbox. Root then opens the
+//! directory for it, and the programs get there through `/proc/self/fd`.
+
+use std::path::{Path, PathBuf};
+
+use crate::base::error_kind::{ErrorKind, chain};
+use crate::database::cluster::layout::Layout;
+use crate::database::cluster::recover::Supply;
+use crate::database::cluster::recover::error::RecoveryError;
+use crate::database::throwaway::image::Image;
+use crate::sys::command::{Cut, Input, Invocation};
+use crate::sys::dialogue::Dialogue;
+use crate::sys::meta::owners::{Owners, account};
+use crate::sys::owner::Owner;
+use crate::sys::process;
+use crate::system::action::CommandLine;
+use crate::system::action::recovery::{Purpose, Recovery};
+use crate::system::action::task::Cause;
+use crate::system::container::Runtime;
+
+const OPENED: &str = "/proc/self/fd/5";
+const AS_OWNER: &str = r#"
+exec 5< "$1" && cd / && uid=$2 gid=$3 groups=$4 && shift 4 && exec setpriv --reuid="$uid" --regid="$gid" "$groups" -- "$@""#;
+
+/// Prints the first directory, among the arguments and in `PATH`, with the server of the major version `$1`.
+const FIND: &str = r#"
+major=$1
+shift
+IFS=:
+for dir in "$@" $PATH /usr/local/bin /usr/bin; do
+  case $("$dir/postgres" --version 2> /dev/null) in
+    *") $major."* | *") $major"[a-z]*) printf '%s\n' "$dir"; exit ;;
+  esac
+done"#;
+
+/// Runs a server in `$1` until it is ready, or ends by itself; also if we are killed. Its descriptors 3 and 4 lead to us.
+const SERVE: &str = r#"
+data=$1
+shift
+exec 3<&0 4>&1 < /dev/null >&2
+cd /
+"$@" &
+server=$!
+trap 'kill -QUIT "$server"; exit 1' HUP TERM
+trap '' PIPE
+is_ready() {
+  while read -r line; do [ "$line" != ready ] || return 0; done < "$data/postmaster.pid"
+  return 1
+} 2> /dev/null
+while kill -0 "$server" 2> /dev/null; do
+  if is_ready; then echo ready >&4; kill -INT "$server"; break; fi
+  sleep 0.02
+done
+wait "$server"
+echo "ended $?" >&4"#;
+
+/// The most lines of a server's log that a message quotes.
+const QUOTED_MAX: usize = 12;
+
+pub struct Server<'a> {
+    supply: &'a Supply<'a>,
+    recovery: &'a Recovery,
+    pub major: u32,
+    pub owner: Owner,
+    /// The owner's name, if this is root's process and the owner has one.
+    pub account: Option<String>,
+    /// The image of the original's container, if this machine has it.
+    pub image: Option<Image>,
+    /// The directory of the server's programs, once it is found.
+    pub programs: Option<String>,
+}
+
+/// How a server's run has ended.
+pub struct Run {
+    pub was_ready: bool,
+    pub is_clean: bool,
+    pub log: String,
+}
+
+impl Run {
+    /// The end of the log, without the lines that every start has.
+    pub fn quoted(&self) -> String {
+        let is_usual =
+            |line: &&str| ["starting PostgreSQL", "listening on"].iter().any(|usual| line.contains(usual));
+        let lines: Vec<&str> = self.log.lines().filter(|line| !is_usual(line)).collect();
+        lines[lines.len().saturating_sub(QUOTED_MAX)..].join("\n")
+    }
+}
+
+impl<'a> Server<'a> {
+    /// Decides whose the cluster will be. No server runs as root.
+    pub fn choose(
+        recovery: &'a Recovery,
+        layout: &Layout,
+        supply: &'a Supply<'a>,
+    ) -> Result<Self, RecoveryError> {
+        let version = supply.dump.version.as_deref().unwrap_or_default();
+        let major =
+            version.split(|c: char| !c.is_ascii_digit()).next().and_then(|it| it.parse().ok()).unwrap_or(0);
+        let image = layout.owner.and_then(|_| Image::of(supply.dump));
+        let is_there = |name: &&str| account(name).is_some_and(|found| found.uid != 0);
+        let named =
+            recovery.account.as_deref().filter(|name| account(name).is_none_or(|found| found.uid != 0));
+        let usual = || layout.account.as_deref().into_iter().chain(["postgres"]).find(is_there);
+        let (uid, gid) = process::own_ids();
+        let owner = match (named.or_else(usual), layout.owner) {
+            _ if !process::is_root() => Owner { uid, gid },
+            (_, Some(owner))
+                if layout.mounts.is_some() && (image.is_some() || named.is_none() && usual().is_none()) =>
+            {
+                owner
+            }
+            (Some(name), _) => account(name)
+                .map(|found| Owner { uid: found.uid, gid: found.gid })
+                .ok_or_else(|| no_account(name))?,
+            (None, _) if recovery.replay.is_none() => Owner { uid, gid },
+            (None, _) => return Err(no_account("postgres")),
+        };
+        let account =
+            Owners::new().user_name(owner.uid).filter(|_| process::is_root()).map(|name| name.to_string());
+        Ok(Self { supply, recovery, major, owner, account, image, programs: None })
+    }
+
+    /// Finds the server of the cluster's major version.
+    pub fn find_programs(&mut self) -> Result<&str, RecoveryError> {
+        if self.programs.is_none() {
+            let major = self.major.to_string();
+            let usual = [format!("/usr/lib/postgresql/{major}/bin"), format!("/usr/pgsql-{major}/bin")];
+            let named =
+                self.recovery.programs.iter().chain(self.supply.dump.details.get("bin_dir")).chain(&usual);
+            let words: Vec<String> = [major.clone()].into_iter().chain(named.cloned()).collect();
+            let command = self.in_image(script(FIND, words), &[]);
+            let found = self.succeed(&(self.supply.prepare)(&command)?, &command, Input::Nothing)?;
+            self.programs = found.lines().next().map(str::to_owned);
+        }
+        self.programs.as_deref().ok_or_else(|| {
+            let image =
+                self.supply.dump.details.get("image").map(|image| format!("pull the image {image}, "));
+            let (major, image) = (self.major, image.unwrap_or_default());
+            let text = format!(
+                "this needs the server of PostgreSQL {major}: {image}install it, or name its directory"
+            );
+            RecoveryError::failed(text).because(Cause::NotInstalled)
+        })
+    }
+
+    /// `command` in a container of the image, if there is one, that has `dirs` at their own paths.
+    fn in_image(&self, command: CommandLine, dirs: &[PathBuf]) -> CommandLine {
+        let Some(Image { runtime, name }) = &self.image else { return command };
+        let fixed =
+            [runtime.program(), "run", "--rm", "-i", "--pull=never", "--network=none", "--no-healthcheck"];
+        let mut words: Vec<String> = fixed.map(String::from).into();
+        words.extend(["--security-opt=label=disable", "--env=LC_ALL=C", "--entrypoint=sh"].map(String::from));
+        words.push(format!("--user={}:{}", self.owner.uid, self.owner.gid));
+        words.extend(
+            (*runtime == Runtime::Podman && !process::is_root()).then(|| "--userns=keep-id".to_owned()),
+        );
+        words.extend(dirs.iter().map(|dir| format!("--volume={0}:{0}", dir.display())));
+        words.push(name.clone());
+        words.extend(command.argv.into_iter().skip(1));
+        CommandLine { unconfined: true, ..CommandLine::new(words) }
+    }
+
+    fn must_open(&self, dir: &Path) -> bool {
+        let is_plain =
+            self.recovery.purpose != Purpose::Throwaway && self.account.is_some() && self.owner.reaches(dir);
+        process::is_root() && self.owner.uid != 0 && !is_plain
+    }
+
+    /// The path by which a server gets to `dir`.
+    pub fn way_to(&self, dir: &Path) -> String {
+        if self.image.is_none() && self.must_open(dir) {
+            OPENED.to_owned()
+        } else {
+            dir.display().to_string()
+        }
+    }
+
+    /// `command` as the owner, on this machine.
+    fn as_owner(&self, command: CommandLine, dir: &Path) -> CommandLine {
+        // Only `setpriv` gives the account its further groups, such as that which may read the key for TLS.
+        let has_groups =
+            self.account.is_some() && self.owner.uid != 0 && Path::new("/usr/bin/setpriv").exists();
+        if !self.must_open(dir) && !has_groups {
+            return CommandLine { user: self.account.clone().filter(|_| self.owner.uid != 0), ..command };
+        }
+        let groups = if has_groups { "--init-groups" } else { "--clear-groups" };
+        let own = [
+            dir.display().to_string(),
+            self.owner.uid.to_string(),
+            self.owner.gid.to_string(),
+            groups.into(),
+        ];
+        script(AS_OWNER, own.into_iter().chain(command.argv))
+    }
+
+    fn placed(&self, command: CommandLine, dirs: &[PathBuf]) -> CommandLine {
+        if self.image.is_some() { self.in_image(command, dirs) } else { self.as_owner(command, &dirs[0]) }
+    }
+
+    fn succeed(
+        &self,
+        invocation: &Invocation,
+        command: &CommandLine,
+        input: Input<'_>,
+    ) -> Result<String, RecoveryError> {
+        let finished = invocation.run(input, Some(self.supply.reading.interrupt))?;
+        let kind =
+            if finished.cut == Some(Cut::Interrupted) { ErrorKind::Interrupted } else { ErrorKind::Failed };
+        if finished.is_success() {
+            Ok(finished.text())
+        } else {
+            Err(RecoveryError::new(kind, command.failure(&finished)))
+        }
+    }
+
+    /// Unpacks the tar `input` into `dir`.
+    pub fn unpack(&self, dir: &Path, input: Input<'_>) -> Result<(), RecoveryError> {
+        let way = if self.must_open(dir) { OPENED.to_owned() } else { dir.display().to_string() };
+        let command = self.as_owner(script(r#"exec tar --extract --file=- --directory "$1""#, [way]), dir);
+        self.succeed(&(self.supply.prepare)(&command)?, &command, input).map(drop)
+    }
+
+    /// Compares the files in `dir` with their `backup_manifest`.
+    pub fn verify(&mut self, dir: &Path) -> Result<(), RecoveryError> {
+        let program = format!("{}/pg_verifybackup", self.find_programs()?);
+        let command = self.placed(
+            script(r#"cd / && exec "$1" --quiet "$2""#, [program, self.way_to(dir)]),
+            &[dir.to_owned()],
+        );
+        self.succeed(&(self.supply.prepare)(&command)?, &command, Input::Nothing).map(drop)
+    }
+
+    /// Runs a server on the data directory `dirs[0]` with `options`, until it is ready or has ended. Its
+    /// `restore_command` may ask us for a file, and exits with the status that `provide` gives.
+    pub fn run(
+        &mut self,
+        dirs: &[PathBuf],
+        options: &[(String, String)],
+        provide: &mut dyn FnMut(&str) -> Result<u8, RecoveryError>,
+    ) -> Result<Run, RecoveryError> {
+        let (program, data) = (format!("{}/postgres", self.find_programs()?), self.way_to(&dirs[0]));
+        let options = options.iter().map(|(name, value)| format!("--{name}={value}"));
+        let words = [data.clone(), program, "-D".into(), data].into_iter().chain(options);
+        let command = self.placed(script(SERVE, words), dirs);
+        let interrupt = self.supply.reading.interrupt;
+        let mut dialogue = Dialogue::start(&(self.supply.prepare)(&command)?, interrupt)?;
+        let lost = |error: std::io::Error| {
+            let kind = if interrupt.is_set() { ErrorKind::Interrupted } else { ErrorKind::Failed };
+            RecoveryError::new(kind, chain(&error))
+        };
+        let (mut was_ready, mut failure) = (false, None);
+        loop {
+            let line = dialogue.line().map_err(lost)?;
+            if let Some(status) = line.strip_prefix("ended ") {
+                dialogue.hang_up();
+                std::io::copy(&mut dialogue, &mut std::io::sink()).map_err(lost)?;
+                return failure
+                    .map_or(Ok(Run { was_ready, is_clean: status == "0", log: dialogue.stderr_end() }), Err);
+            }
+            if line == "ready" {
+                was_ready = true;
+                continue;
+            }
+            // After a failure the server is told to give up, so that it has ended before its files are removed.
+            let status = if failure.is_some() { Ok(FATAL) } else { provide(&line) };
+            let status = status.unwrap_or_else(|error| {
+                failure = Some(error);
+                FATAL
+            });
+            dialogue.say(&format!("{status}\n")).map_err(lost)?;
+        }
+    }
+}
+
+/// The `restore_command` for [`Server::run`].
+pub const ASK: &str = "echo %f >&4 && read -r status <&3 && exit $status; exit 200";
+/// Its status at which the server gives up, and that at which it looks into `pg_wal`.
+pub const FATAL: u8 = 200;
+pub const NOT_ARCHIVED: u8 = 1;
+
+fn script(text: &str, words: impl IntoIterator<Item = String>) -> CommandLine {
+    CommandLine::new(["sh", "-c", text, "sh"].map(String::from).into_iter().chain(words))
+        .variable("LC_ALL", "C")
+}
+
+fn no_account(name: &str) -> RecoveryError {
+    RecoveryError::usage(format!("there is no account {name:?} on this machine; --run-as names the server's"))
+        .because(Cause::NotInstalled)
+}

@@ -1,0 +1,359 @@
+//! Gives a recovered cluster its configuration.
+//!
+//! In its original place it gets the files back where they were. Anywhere else they are gathered in its data
+//! directory. What must differ from the original is added to `postgresql.auto.conf`, which has the last word.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+
+use crate::database::cluster::configuration::{self, Configuration, Reader, names_place};
+use crate::database::cluster::layout::{ConfigurationPaths, joined};
+use crate::database::cluster::recover::Supply;
+use crate::database::cluster::recover::error::{RecoveryError, cannot};
+use crate::database::cluster::recover::fetch::{AUTO, Fetched, write};
+use crate::database::cluster::recover::place::{exists, make_private, make_way, names, remove, with_suffix};
+use crate::database::cluster::recover::replay::{ORIGINS, Replayed, origins_setting};
+use crate::database::cluster::recover::site::Site;
+use crate::repo::wal::name::File;
+use crate::sys::file::sync_file_system;
+use crate::sys::process;
+use crate::system::action::recovery::Purpose;
+use crate::text::{escape, format};
+
+/// PostgreSQL's default for the number of replication origins.
+const ORIGINS_USUAL: u64 = 10;
+/// A throwaway server has none of the original's settings.
+const PREPARED_GENEROUS: u32 = 1000;
+const MINIMAL: [&str; 3] =
+    ["# The base backup has no configuration; these are the defaults.\n", "local all all peer\n", ""];
+
+/// The configuration that a cluster has got.
+#[derive(Default)]
+pub struct Settled {
+    /// Its three main files, if any lies elsewhere than a server looks for it.
+    pub paths: Option<ConfigurationPaths>,
+    /// What was added to `postgresql.auto.conf`.
+    pub added: BTreeMap<String, String>,
+    pub remarks: Vec<String>,
+    /// Files outside the data directory that differ from those which are there.
+    differing: Vec<(PathBuf, Vec<u8>)>,
+    /// The final `postgresql.auto.conf` of a delta, which lets servers start again.
+    last: Option<Vec<u8>>,
+    kept: Option<PathBuf>,
+}
+
+/// Reads the configuration of a base backup that has not saved it: from its own files, or else from this machine.
+struct Found<'a>(&'a Site<'a>);
+
+impl Found<'_> {
+    fn at<T: Send>(&self, path: &Path, read: impl FnOnce(&Path) -> io::Result<T> + Send) -> Option<T> {
+        match path.strip_prefix(&self.0.layout.data) {
+            Ok(inner) => Some(self.0.data.stage.join(inner))
+                .filter(|path| !path.is_symlink())
+                .and_then(|path| read(&path).ok()),
+            Err(_) => self.0.owner.act_alone(|| read(path)).ok(),
+        }
+    }
+}
+
+impl Reader for Found<'_> {
+    fn read(&mut self, path: &Path) -> Option<Vec<u8>> {
+        self.at(path, |path| fs::read(path))
+    }
+
+    fn list(&mut self, directory: &Path) -> Option<Vec<String>> {
+        self.at(directory, |dir| {
+            Ok(names(dir).into_iter().filter_map(|name| name.into_string().ok()).collect())
+        })
+    }
+}
+
+/// The directory of Debian's configuration for the data directory `data`, if this machine has one.
+fn debian_directory(data: &Path, major: u32) -> Option<PathBuf> {
+    let above = PathBuf::from(format!("/etc/postgresql/{major}"));
+    let is_for_data = |dir: &PathBuf| {
+        let text = fs::read(dir.join("postgresql.conf")).unwrap_or_default();
+        let mut settings = configuration::lines(&text).filter_map(configuration::setting);
+        settings.any(|(name, value)| name == "data_directory" && Path::new(&value) == data)
+    };
+    names(&above).into_iter().map(|name| above.join(name)).find(is_for_data)
+}
+
+pub fn settle(
+    site: &Site<'_>,
+    fetched: &Fetched,
+    replayed: &Replayed,
+    major: u32,
+    supply: &Supply<'_>,
+) -> Result<Settled, RecoveryError> {
+    let (stage, purpose) = (&site.data.stage, site.recovery.purpose);
+    let mut settled = Settled { kept: fetched.kept.clone(), ..Settled::default() };
+    let mut auto = Vec::new();
+    if purpose == Purpose::Throwaway {
+        settled
+            .add("max_prepared_transactions", replayed.limits.prepared_transactions().max(PREPARED_GENEROUS));
+        settled.add(origins_setting(major), origins(stage).max(ORIGINS));
+        settled.add("max_logical_replication_workers", 0);
+        replayed.log_sizes.iter().for_each(|(name, value)| settled.add(name, value));
+    } else {
+        settled.place_files(site, fetched, replayed, major)?;
+        settled.add_differences(site, fetched, replayed, major, supply);
+        let is_unwanted = |name: &str, value: &str| {
+            !site.is_in_place && names_place(name, value)
+                || purpose == Purpose::Standby && name.starts_with("recovery_target")
+        };
+        auto = configuration::without(&fetched.auto, is_unwanted);
+    }
+    settled.added.extend(site.recovery.settings.clone());
+    auto.extend(settled.added.iter().flat_map(|(name, value)| configuration::line(name, value).into_bytes()));
+    // The backup of a standby is one again only in its own place.
+    let stays_standby = site.is_in_place && !replayed.has_run && purpose != Purpose::Throwaway;
+    let signals = ["standby.signal", "recovery.signal"].map(|name| stage.join(name));
+    site.owner
+        .act(|| signals.iter().filter(|_| !stays_standby).try_for_each(|path| remove(path)))
+        .map_err(cannot("clean up", stage))?;
+    if purpose == Purpose::Standby {
+        write(site.owner, &signals[0], b"")?;
+    }
+    if site.is_delta() {
+        settled.last = Some(auto);
+    } else {
+        write(site.owner, &stage.join(AUTO), &auto)?;
+    }
+    Ok(settled)
+}
+
+/// The number of replication origins whose progress the cluster in `data` records.
+fn origins(data: &Path) -> u64 {
+    data.join("pg_logical/replorigin_checkpoint").metadata().map_or(0, |stat| stat.len() / 16)
+}
+
+impl Settled {
+    fn add(&mut self, name: &str, value: impl ToString) {
+        self.added.insert(name.to_owned(), value.to_string());
+    }
+
+    fn place_files(
+        &mut self,
+        site: &Site<'_>,
+        fetched: &Fetched,
+        replayed: &Replayed,
+        major: u32,
+    ) -> Result<(), RecoveryError> {
+        let (layout, stage) = (&site.layout, &site.data.stage);
+        let mut found = match layout.configuration.clone() {
+            Some(paths) => Configuration { paths, files: fetched.configuration.clone() },
+            None => {
+                let debian =
+                    debian_directory(&layout.data, major).filter(|_| !exists(&stage.join("postgresql.conf")));
+                let paths = ConfigurationPaths::usual(debian.as_ref().unwrap_or(&layout.data));
+                Configuration::read(paths, Vec::new(), &mut Found(site))
+            }
+        };
+        for (name, path) in layout.certificates() {
+            // A container has its own, and one that is there may have been renewed.
+            let is_usable = layout.mounts.is_some() && site.is_in_place || path.exists();
+            if let Some(contents) = found.files.remove(&path).filter(|_| !is_usable) {
+                write(site.owner, &stage.join(name), &contents)?;
+                self.add(name, name);
+                self.remarks.push(format!(
+                    "{} is not on this machine; the data directory has it as {name}",
+                    escape::path(&path)
+                ));
+            }
+        }
+        let usual = ConfigurationPaths::usual(&layout.data);
+        if site.is_in_place && found.files.contains_key(&found.paths.main) {
+            match self.restore_outside(site, &found) {
+                Ok(()) => {
+                    self.paths = (found.paths.each() != usual.each()).then_some(found.paths);
+                    return Ok(());
+                }
+                Err(error) => {
+                    self.remarks.push(format!("{}, so the configuration is in the data directory", error.why))
+                }
+            }
+            self.differing.clear();
+        }
+        for (name, text) in found.gathered(&layout.data) {
+            let path = stage.join(&name);
+            let make = || path.parent().map_or(Ok(()), fs::create_dir_all);
+            site.owner.act(make).map_err(cannot("write", &path))?;
+            write(site.owner, &path, &text)?;
+        }
+        if !exists(&stage.join("postgresql.conf")) {
+            replayed.log_sizes.iter().for_each(|(name, value)| self.add(name, value));
+            // Without its configuration, nothing else would give the server the limits that its data may need.
+            replayed.limits.settings().for_each(|(name, value)| self.add(name, value));
+        }
+        for ((_, path), text) in ConfigurationPaths::usual(stage)
+            .each()
+            .into_iter()
+            .zip(MINIMAL)
+            .filter(|((_, path), _)| !exists(path))
+        {
+            write(site.owner, path, text.as_bytes())?;
+            let name = path.file_name().unwrap_or_default().display();
+            self.remarks.extend(
+                (!text.is_empty())
+                    .then(|| format!("the base backup has no {name}, so the cluster has a minimal one")),
+            );
+        }
+        Ok(())
+    }
+
+    /// Writes the files outside the data directory that are missing, and notes those that differ.
+    fn restore_outside(&mut self, site: &Site<'_>, found: &Configuration) -> Result<(), RecoveryError> {
+        let outside =
+            |path: &Path| site.layout.outside(path).filter(|_| !path.starts_with(&site.layout.data));
+        let make = |dir: &Path| {
+            let make = || make_way(dir).and_then(|()| make_private(dir, site.owner));
+            // Debian's programs read the configuration of each cluster, whoever runs them.
+            let open = || fs::set_permissions(dir, std::os::unix::fs::PermissionsExt::from_mode(0o755));
+            if exists(dir) {
+                Ok(())
+            } else {
+                make().and_then(|()| site.owner.act(open)).map_err(cannot("create", dir))
+            }
+        };
+        for (path, text) in found.files.iter().filter_map(|(path, text)| Some((outside(path)?, text))) {
+            match fs::read(&path) {
+                Ok(there) if there == *text => {}
+                Ok(_) => self.differing.push((path, text.clone())),
+                Err(_) => make(&joined(&path, "..")).and_then(|()| write_outside(site, &path, text, None))?,
+            }
+        }
+        found.paths.directories.iter().filter_map(|dir| outside(dir)).try_for_each(|dir| make(&dir))
+    }
+
+    fn add_differences(
+        &mut self,
+        site: &Site<'_>,
+        fetched: &Fetched,
+        replayed: &Replayed,
+        major: u32,
+        supply: &Supply<'_>,
+    ) {
+        let (layout, purpose) = (&site.layout, site.recovery.purpose);
+        let before = self.added.clone();
+        replayed.limits.raised_since(&fetched.control.limits).for_each(|(name, value)| self.add(name, value));
+        let (setting, origins) = (origins_setting(major), origins(&site.data.stage));
+        if origins > layout.setting(setting).and_then(|count| count.parse().ok()).unwrap_or(ORIGINS_USUAL) {
+            // The log does not say what it was raised to; this leaves room for as many more.
+            self.add(setting, 2 * origins);
+        }
+        let raised = self.added.iter().filter(|(name, _)| !before.contains_key(*name));
+        let raised: Vec<String> = raised.map(|(name, value)| format!("{name} = {value}")).collect();
+        if !raised.is_empty() {
+            self.remarks
+                .push(format!("{AUTO} has what was raised after the base backup: {}", raised.join(", ")));
+        }
+        let prepared = names(&site.data.stage.join("pg_twophase")).len() as u64;
+        if prepared > 0 && purpose != Purpose::Standby {
+            let count = format::counted(prepared, "transaction was", "transactions were");
+            self.remarks.push(format!(
+                "{count} prepared at that moment; pg_prepared_xacts shows what to commit or roll back"
+            ));
+        }
+        if purpose == Purpose::Copy {
+            self.add("archive_mode", "off");
+        }
+        if purpose == Purpose::Copy && !site.is_in_place {
+            if layout.setting("synchronous_standby_names").is_some() {
+                self.add("synchronous_standby_names", "");
+            }
+            if layout.has_subscriptions || origins > 0 {
+                self.add("max_logical_replication_workers", 0);
+                let text = "subscriptions do not run, or they would take changes away from the original; \
+                            ALTER SYSTEM RESET max_logical_replication_workers lets them";
+                self.remarks.push(text.into());
+            }
+        }
+        if purpose == Purpose::Standby {
+            self.add("primary_slot_name", "");
+            // It would follow the highest, which may be that of a server that was promoted by mistake.
+            let followed = site.recovery.replay.as_ref().map_or(u32::MAX, |replay| replay.stretch.timeline);
+            let files = names(&site.log_stage()).into_iter().filter_map(|name| File::parse(name.to_str()?));
+            if let Some(later) = files.map(File::timeline).filter(|timeline| *timeline > followed).max() {
+                self.add("recovery_target_timeline", followed);
+                self.remarks.push(format!(
+                    "the log has the timeline {later}, so recovery_target_timeline holds it to {followed}"
+                ));
+            }
+            let primary = primary(site, supply);
+            if !site.recovery.settings.contains_key("primary_conninfo") {
+                self.remarks.push(format!(
+                    "it follows \"{primary}\"; --set primary_conninfo=… names another primary"
+                ));
+            }
+            self.add("primary_conninfo", primary);
+        }
+    }
+
+    /// Once the cluster is in its places: replaces the files that differ. Returns where old things are kept.
+    pub fn finish(&mut self, site: &Site<'_>) -> Result<Vec<PathBuf>, RecoveryError> {
+        let mut kept = Vec::from_iter(self.kept.take());
+        for (path, text) in std::mem::take(&mut self.differing) {
+            let mut numbered = (1..).map(|number: u64| with_suffix(&path, &format!("replaced-{number}")));
+            let aside = numbered.find(|aside| !exists(aside)).unwrap_or_default();
+            match write_outside(site, &path, &text, Some(&aside)) {
+                Ok(()) => kept.push(aside),
+                Err(error) => self
+                    .remarks
+                    .push(format!("{}; it stays as it is, and differs from that of the backup", error.why)),
+            }
+        }
+        if let Some(auto) = self.last.take() {
+            write(site.owner, &site.data.dir.join(AUTO), &auto)?;
+        }
+        sync_file_system(&site.data.dir)?;
+        Ok(kept)
+    }
+}
+
+/// Writes a file of the configuration with no more than the account's rights; the old one is copied `aside`.
+fn write_outside(
+    site: &Site<'_>,
+    path: &Path,
+    text: &[u8],
+    aside: Option<&Path>,
+) -> Result<(), RecoveryError> {
+    let write = || {
+        use std::io::Write as _;
+        use std::os::unix::fs::OpenOptionsExt as _;
+        let mut file = fs::File::options().write(true).create(true).truncate(false).mode(0o640).open(path)?;
+        aside.map(|aside| fs::copy(path, aside)).transpose()?;
+        file.write_all(text)?;
+        file.set_len(text.len() as u64)?;
+        file.sync_all()
+    };
+    site.owner.act_alone(write).map_err(cannot("write", path))
+}
+
+/// How a standby reaches the server that the backup was made from.
+fn primary(site: &Site<'_>, supply: &Supply<'_>) -> String {
+    let (details, layout) = (&supply.dump.details, &site.layout);
+    let is_local =
+        |host: &&String| host.starts_with('/') || ["localhost", "127.0.0.1", "::1"].contains(&host.as_str());
+    let named = details.get("socket").or(details.get("host"));
+    let socket =
+        layout.setting("unix_socket_directories").and_then(|all| all.split(',').next()).map(str::trim);
+    let host = match named.filter(|host| !is_local(host)) {
+        Some(remote) => Some(remote.as_str()),
+        None if process::host_name() == supply.snapshot.host => named.map(String::as_str).or(socket),
+        None => Some(supply.snapshot.host.as_str()),
+    };
+    let port = details.get("port").map(String::as_str).or(layout.setting("port"));
+    let user = details.get("user").map(String::as_str);
+    let word = |(name, value): (&str, Option<&str>)| {
+        let value = value?.replace('\\', "\\\\").replace('\'', "\\'").replace(' ', "\\ ");
+        Some(format!("{name}={value}"))
+    };
+    [("host", host), ("port", port), ("user", user)]
+        .into_iter()
+        .filter_map(word)
+        .collect::<Vec<_>>()
+        .join(" ")
+}

@@ -1,0 +1,159 @@
+//! Finds out whether anything after a base backup can be recovered.
+//!
+//! Settings prove nothing: the program may have moved, or an upgrade may have left the archiver's files behind. So
+//! the backup waits until the repository has its last segment, and compares the archiver's key and addresses with
+//! the job's.
+
+use std::path::Path;
+use std::thread;
+use std::time::{Duration, Instant};
+
+use zeroize::Zeroizing;
+
+use crate::database::client::fault;
+use crate::database::cluster::archiver::{self, ADDRESSES, Archiving, DIRECTORY, KEY};
+use crate::database::cluster::configuration::Reader as _;
+use crate::database::cluster::save::{Extent, Saving};
+use crate::database::postgres::session::literal;
+use crate::repo::snapshot::attachment::{Attachment, ContributeError};
+use crate::repo::wal::base::APART;
+use crate::repo::wal::name::{Lsn, segment_name};
+
+const LOG: &str = "the archived log";
+/// How long the archiver may store nothing at all; longer than a quiet primary keeps a segment.
+const PATIENCE: Duration = Duration::from_secs(90);
+/// The server tries this often, and then waits for a minute.
+const FAILURES_MAX: u64 = 3;
+const LOOKS: (Duration, Duration) = (Duration::from_millis(10), Duration::from_millis(500));
+
+impl Saving<'_> {
+    /// `is_here` is true if the server is on this machine, and so reaches the stores by the job's addresses.
+    pub(super) fn expect_archived(
+        &mut self,
+        into: &mut Attachment,
+        extent: Option<Extent>,
+        is_here: bool,
+    ) -> Result<(), ContributeError> {
+        let archiving: Archiving = self.session.json(archiver::QUERY)?;
+        let mut faults = Vec::new();
+        let is_ours = archiving
+            .command
+            .as_deref()
+            .is_some_and(|command| command.contains(&format!("{DIRECTORY}/push")));
+        if !archiving.is_on() {
+            faults.push("the server does not archive its log with Lifeboat".to_owned());
+        } else if is_ours {
+            faults.extend(self.faults_of_files(is_here)?);
+        }
+        if let Some(extent) = extent {
+            let mut is_apart = self.is_overtaken(extent)?;
+            if faults.is_empty() && !is_apart {
+                faults.extend(self.wait_for_log(extent, is_ours)?);
+                // The archiver has failed at a name that the repository has.
+                let name = segment_name(
+                    extent.timeline,
+                    extent.end.segment_before(self.facts.size_bits()),
+                    self.facts.size_bits(),
+                );
+                is_apart =
+                    !faults.is_empty() && self.sink.has_log(self.system(), &name).map_err(fault(LOG))?;
+            }
+            if is_apart {
+                into.details.insert(APART.into(), "true".into());
+                self.sink.lack(&format!("database {}: {}", self.source.spec.name, archiver::FOREIGN));
+                return Ok(());
+            }
+        }
+        for what in faults {
+            self.sink.lack(&format!(
+                "database {}: {what}, so what follows this backup may not be recovered; run `lifeboat wal setup --apply`",
+                self.source.spec.name
+            ));
+        }
+        Ok(())
+    }
+
+    fn system(&self) -> u64 {
+        self.facts.system.parse().unwrap_or_default()
+    }
+
+    /// True if the repository has more of the timeline than this primary has written.
+    fn is_overtaken(&mut self, extent: Extent) -> Result<bool, ContributeError> {
+        if self.facts.is_standby {
+            return Ok(false);
+        }
+        let end = self.sink.end_of_log(self.system(), extent.timeline).map_err(fault(LOG))?;
+        let written: Lsn = self.session.json(archiver::POSITION)?;
+        Ok(end > written.0)
+    }
+
+    fn faults_of_files(&mut self, is_here: bool) -> Result<Vec<String>, ContributeError> {
+        if !self.facts.is_superuser {
+            return Ok(Vec::new());
+        }
+        let mut read = |name: &str| self.session.read(&Path::new(DIRECTORY).join(name)).map(Zeroizing::new);
+        let (Some(key), Some(addresses)) = (read(KEY), read(ADDRESSES)) else {
+            return Ok(vec!["the data directory lacks the archiver's files".to_owned()]);
+        };
+        // The server takes a program that is not found for a crash, and counts no failure.
+        let script = read("push").map(|text| String::from_utf8_lossy(&text).into_owned()).unwrap_or_default();
+        let call = script.lines().find_map(|line| line.strip_prefix("exec ")?.split_once(" wal push"));
+        if let Some((program, _)) = call.filter(|(program, _)| program.starts_with('/'))
+            && self.session.attempt(&format!("SELECT pg_stat_file({})", literal(program)))?.is_none()
+        {
+            return Ok(vec![format!(
+                "the server cannot archive, because it does not find the program {program}"
+            )]);
+        }
+        let objection = self.sink.objection_to_key(&key).map_err(fault("the archiver's key"))?;
+        let stores = self.source.spec.stores.iter().filter(|_| is_here);
+        let stores = stores.map(|url| archiver::address(url, &self.layout).unwrap_or_else(|| url.clone()));
+        let missing = archiver::missing_store(&String::from_utf8_lossy(&addresses), stores);
+        Ok(objection.map(|why| format!("the archiver's key {why}")).into_iter().chain(missing).collect())
+    }
+
+    /// Why the end of `extent` does not reach the repository, if it does not. Another command than ours may hand the
+    /// segment on after the server has counted it as archived.
+    fn wait_for_log(&mut self, extent: Extent, is_ours: bool) -> Result<Option<String>, ContributeError> {
+        let (size_bits, system) = (self.facts.size_bits(), self.system());
+        let last = extent.end.segment_before(size_bits);
+        let name = segment_name(extent.timeline, last, size_bits);
+        // A standby cannot end a segment, and its primary ends none while it is idle.
+        let earlier =
+            (1..=extent.timeline).rev().take(2).map(|timeline| segment_name(timeline, last - 1, size_bits));
+        let proofs: Vec<String> =
+            [name.clone()].into_iter().chain(earlier.filter(|_| self.facts.is_standby)).collect();
+        let is_waiting = if self.facts.is_superuser && !self.facts.is_standby {
+            format!("EXISTS (SELECT FROM pg_ls_archive_statusdir() WHERE name = '{name}.ready')")
+        } else {
+            "NULL".to_owned()
+        };
+        let query = format!(
+            "SELECT json_build_array({is_waiting}, archived_count, failed_count) FROM pg_stat_archiver"
+        );
+        // The counts when the archiver last stored anything, and the time.
+        let (mut progress, mut pause) = (None::<(u64, u64, Instant)>, LOOKS.0);
+        while !self.sink.is_interrupted() {
+            let (is_waiting, stored, failures): (Option<bool>, u64, u64) = self.session.json(&query)?;
+            for proof in proofs.iter().filter(|_| is_waiting != Some(true)) {
+                if self.sink.has_log(system, proof).map_err(fault(LOG))? {
+                    return Ok(None);
+                }
+            }
+            progress = progress.filter(|(before, ..)| *before == stored);
+            let (_, failures_before, since) = *progress.get_or_insert((stored, failures, Instant::now()));
+            if is_waiting == Some(false) && (is_ours || since.elapsed() > PATIENCE / 3) {
+                return Ok(Some(format!("the server has archived {name}, but not into this repository")));
+            }
+            if failures >= failures_before + FAILURES_MAX - 1 && since.elapsed() > LOOKS.1 * 8 {
+                return Ok(Some(format!("the server cannot archive {name} (its log says why)")));
+            }
+            if since.elapsed() > PATIENCE {
+                return Ok(Some(format!("the segment {name} has not reached the repository")));
+            }
+            thread::sleep(pause);
+            pause = (pause * 3 / 2).min(LOOKS.1);
+        }
+        Ok(None)
+    }
+}

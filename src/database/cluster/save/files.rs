@@ -1,0 +1,331 @@
+//! A base backup as ordinary files, read between `pg_backup_start` and `pg_backup_stop`.
+//!
+//! Files change and vanish meanwhile, which is no fault: the log of that time mends them. What `pg_basebackup`
+//! leaves out is left out. Unlike it, this follows links to the server's own files, and saves what lies behind them.
+
+use std::collections::BTreeSet;
+use std::ffi::OsStr;
+use std::os::unix::ffi::OsStrExt as _;
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::Duration;
+
+use serde::Deserialize;
+
+use crate::base::error_kind::chain;
+use crate::database::client::{fault, file};
+use crate::database::cluster::PLACE;
+use crate::database::cluster::layout::{DATA, TABLESPACES, Tablespace, UNSAVED, joined};
+use crate::database::cluster::save::log::{HeldLog, put_bytes};
+use crate::database::cluster::save::pages::{Checked, Relation};
+use crate::database::cluster::save::{Extent, Saving, manual};
+use crate::database::manifest::Manifest;
+use crate::database::postgres::session::literal;
+use crate::repo::snapshot::attachment::{AttachedFile, ContributeError};
+use crate::repo::wal::control::Control;
+use crate::repo::wal::name::Lsn;
+use crate::sys::dir::DirHandle;
+use crate::sys::error::{SysError, show_path};
+use crate::sys::file::read_bounded;
+use crate::sys::stat::{FileKind, Stat};
+
+/// Directories whose contents the server clears or makes anew.
+const EMPTIED: [&str; 8] = [
+    "pg_stat_tmp",
+    "pg_replslot",
+    "pg_dynshmem",
+    "pg_notify",
+    "pg_serial",
+    "pg_snapshots",
+    "pg_subtrans",
+    "pg_wal",
+];
+const LEFT_OUT: [&str; 10] = [
+    "postmaster.pid",
+    "postmaster.opts",
+    "postgresql.auto.conf.tmp",
+    "current_logfiles.tmp",
+    "backup_label",
+    "tablespace_map",
+    "backup_manifest",
+    "lost+found",
+    ".lifeboat-restore",
+    "pg_control",
+];
+/// Far more than a cluster has; links may lead in a circle.
+const DEPTH_MAX: usize = 32;
+const CONTROL_MAX_BYTES: u64 = 64 << 10;
+const CONTROL_READS_MAX: usize = 100;
+/// The most damaged files that are named.
+const NAMED_MAX: usize = 10;
+
+#[derive(Deserialize)]
+struct Stopped {
+    end: Lsn,
+    label: String,
+}
+
+fn failed(error: SysError) -> ContributeError {
+    ContributeError(chain(&error))
+}
+
+/// `None` for what has vanished.
+fn present<T>(result: Result<T, SysError>) -> Result<Option<T>, ContributeError> {
+    match result {
+        Err(error) if error.is_not_found() => Ok(None),
+        result => result.map(Some).map_err(failed),
+    }
+}
+
+struct Walk<'w, 'a> {
+    saving: &'w mut Saving<'a>,
+    log: HeldLog,
+    start: Lsn,
+    /// That of the data directory, whose owner all files get.
+    top: Stat,
+    /// The tablespaces' directories, which may lie inside the data directory.
+    apart: Vec<Stat>,
+    bytes: u64,
+    damaged: Vec<String>,
+}
+
+impl Saving<'_> {
+    pub(super) fn as_files(&mut self, data: &Path) -> Result<(Option<Extent>, Manifest), ContributeError> {
+        let label = literal(&format!("lifeboat {}", self.source.spec.name));
+        let (begin, stop) = match self.facts.major {
+            ..15 => (format!("pg_start_backup({label}, true, false)"), "pg_stop_backup(false, false)"),
+            _ => (format!("pg_backup_start({label}, true)"), "pg_backup_stop(false)"),
+        };
+        let start: Lsn = self.session.json(&format!("SELECT to_json({begin}::text)"))?;
+        let root = DirHandle::open_root(data).map_err(failed)?;
+        let (mut top, spaces) = (root.stat().map_err(failed)?, self.open_tablespaces(data)?);
+        (top.uid, top.gid) = self.layout.owner.map_or((top.uid, top.gid), |owner| (owner.uid, owner.gid));
+        let log = HeldLog::new(self, start, &top)?;
+        let apart = spaces.iter().filter_map(|(_, dir)| dir.stat().ok()).collect();
+        let mut walk =
+            Walk { saving: self, log, start, top: top.clone(), apart, bytes: 0, damaged: Vec::new() };
+        walk.directory(&root, DATA.as_bytes(), 0)?;
+        let mut places = vec![AttachedFile { bytes: walk.bytes, ..file(DATA, PLACE, "cluster") }];
+        for (oid, dir) in &spaces {
+            let (path, before) = (format!("{TABLESPACES}/{oid}"), walk.bytes);
+            walk.saving.sink.put_directory(path.as_bytes(), &top).map_err(fault(&path))?;
+            walk.directory(dir, format!("{path}/{}", walk.saving.layout.version_directory).as_bytes(), 1)?;
+            places.push(AttachedFile { bytes: walk.bytes - before, ..file(path, PLACE, &oid.to_string()) });
+        }
+        let Walk { mut log, damaged, .. } = walk;
+        // On a standby, this file says how far the log must be replayed, so it is read last.
+        put_bytes(self.sink, &format!("{DATA}/global/pg_control"), &top, &control(data)?)?;
+        let stopped = format!("SELECT json_build_object('end', lsn, 'label', labelfile) FROM {stop}");
+        let Stopped { end, label } = self.session.json(&stopped)?;
+        let timeline = self.session.json(
+            "SELECT CASE WHEN pg_is_in_recovery() THEN min_recovery_end_timeline ELSE timeline_id END \
+             FROM pg_control_recovery(), pg_control_checkpoint()",
+        )?;
+        put_bytes(self.sink, &format!("{DATA}/backup_label"), &top, label.as_bytes())?;
+        places[0].bytes += log.finish(self, end)?;
+        places.into_iter().for_each(|place| self.sink.list(place));
+        self.report_damage(&damaged);
+        let link = |oid: u32| format!("ln -s \"$PWD\"/{TABLESPACES}/{oid} {DATA}/pg_tblspc/{oid}");
+        let steps = spaces.iter().map(|(oid, _)| link(*oid)).chain([format!("mv {DATA} DIR")]).collect();
+        Ok((Some(Extent { start, end, timeline }), manual(DATA, steps, &self.facts.version)))
+    }
+
+    /// The cluster's directory in each tablespace; they go into the layout. The log has those that come later.
+    fn open_tablespaces(&mut self, data: &Path) -> Result<Vec<(u32, DirHandle)>, ContributeError> {
+        let (links, mut opened) = (data.join("pg_tblspc"), Vec::new());
+        for entry in links.read_dir().map_err(fault(links.display().to_string()))?.flatten() {
+            let oid: Option<u32> = entry.file_name().to_str().and_then(|name| name.parse().ok());
+            let (Some(oid), Ok(link)) = (oid, entry.path().read_link()) else { continue };
+            let location = joined(&self.layout.data.join("pg_tblspc"), link);
+            let known = self.facts.tablespaces.iter().find(|space| space.oid == oid);
+            let name = known.map_or_else(|| oid.to_string(), |space| space.name.clone());
+            let unreadable =
+                |why: &str| ContributeError(format!("the tablespace {name} in {} {why}", location.display()));
+            location.to_str().ok_or_else(|| unreadable("has a path that is not UTF-8"))?;
+            let outside = self
+                .layout
+                .outside(&location)
+                .ok_or_else(|| unreadable("lies in no volume of the container"))?;
+            match present(DirHandle::open_root(&outside.join(&self.layout.version_directory)))? {
+                Some(dir) => opened.push((oid, dir)),
+                // Unless it is being created or dropped, its disk is not mounted.
+                None if self
+                    .session
+                    .ask(&format!("SELECT 1 FROM pg_tablespace WHERE oid = {oid}"))?
+                    .is_empty() =>
+                {
+                    continue;
+                }
+                None => return Err(unreadable("is missing")),
+            }
+            self.layout.tablespaces.push(Tablespace { oid, name, location });
+        }
+        Ok(opened)
+    }
+
+    fn report_damage(&mut self, damaged: &[String]) {
+        let (first, rest) = damaged.split_at(damaged.len().min(NAMED_MAX));
+        let more =
+            if rest.is_empty() { String::new() } else { format!(", and in {} more files", rest.len()) };
+        if !first.is_empty() {
+            self.sink.lack(&format!(
+                "database {}: the server's own files are damaged, and are saved as they are; an earlier backup may \
+                 lead past that. Pages have wrong checksums in {}{more}",
+                self.source.spec.name,
+                first.join(", ")
+            ));
+        }
+    }
+}
+
+/// The control file, at a moment when the server is not writing it.
+fn control(data: &Path) -> Result<Vec<u8>, ContributeError> {
+    let path = data.join("global/pg_control");
+    for _ in 0..CONTROL_READS_MAX {
+        let bytes = read_bounded(&path, CONTROL_MAX_BYTES).map_err(failed)?;
+        if Control::of(&bytes).is_some() {
+            return Ok(bytes);
+        }
+        thread::sleep(Duration::from_millis(20));
+    }
+    Err(ContributeError(format!(
+        "{} is damaged, or of a version of PostgreSQL that is unknown",
+        path.display()
+    )))
+}
+
+impl Walk<'_, '_> {
+    /// `stat` with the cluster's owner, who must be able to use the restored file.
+    fn owned(&self, stat: &Stat) -> Stat {
+        let own = if stat.kind == FileKind::Dir { 0o700 } else { 0o600 };
+        Stat { uid: self.top.uid, gid: self.top.gid, mode12: stat.mode12 & 0o777 | own, ..stat.clone() }
+    }
+
+    fn empty_directory(&mut self, path: &[u8], stat: &Stat) -> Result<(), ContributeError> {
+        self.saving.sink.put_directory(path, &self.owned(stat)).map_err(fault(show_path(path)))
+    }
+
+    fn directory(&mut self, dir: &DirHandle, path: &[u8], depth: usize) -> Result<(), ContributeError> {
+        if depth > DEPTH_MAX {
+            return Err(ContributeError(format!("links lead in a circle at {}", show_path(&dir.path()))));
+        }
+        self.empty_directory(path, &dir.stat().map_err(failed)?)?;
+        let names = present(dir.read_names())?.unwrap_or_default();
+        let own = path.rsplit(|byte| *byte == b'/').next().unwrap_or_default();
+        let has_relations = path == b"data/global"
+            || own.iter().all(u8::is_ascii_digit)
+                && (path.starts_with(b"data/base/") || !path.starts_with(b"data/"));
+        let relation = |name: &[u8]| Relation::of(name).filter(|_| has_relations);
+        let unlogged = names.iter().filter_map(|one| relation(&one.name)).filter(|one| one.is_init);
+        let unlogged: BTreeSet<u32> = unlogged.map(|one| one.number).collect();
+        for name in names.iter().map(|one| one.name.as_slice()) {
+            let (relation, path) = (relation(name), [path, b"/", name].concat());
+            let is_among = |names: &[&str]| names.iter().any(|one| one.as_bytes() == name);
+            let is_passing =
+                |one: Relation| one.is_temporary || unlogged.contains(&one.number) && !one.is_init;
+            let is_made_anew =
+                [UNSAVED, "pg_internal.init"].iter().any(|start| name.starts_with(start.as_bytes()));
+            if depth == 0 && is_among(&EMPTIED) {
+                self.empty_directory(&path, &self.top.clone())?;
+            } else if !is_among(&LEFT_OUT) && !is_made_anew && !relation.is_some_and(is_passing) {
+                self.entry(dir, name, &path, relation, depth)?;
+            }
+        }
+        Ok(())
+    }
+
+    fn entry(
+        &mut self,
+        dir: &DirHandle,
+        name: &[u8],
+        path: &[u8],
+        relation: Option<Relation>,
+        depth: usize,
+    ) -> Result<(), ContributeError> {
+        let Some(stat) = present(dir.stat_child(name))? else { return Ok(()) };
+        match stat.kind {
+            FileKind::File => self.file(dir, name, path, &stat, relation),
+            FileKind::Dir if self.apart.iter().any(|apart| apart.is_same_file(&stat)) => Ok(()),
+            FileKind::Dir => match present(dir.open_child(name))? {
+                Some(child) => self.directory(&child, path, depth + 1),
+                None => Ok(()),
+            },
+            FileKind::Symlink if !path.starts_with(b"data/pg_tblspc/") => {
+                self.link(dir, name, path, relation, depth)
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Saves what a link leads to, unless the server could not read that itself: its account must not get at
+    /// root's files by way of a backup.
+    fn link(
+        &mut self,
+        dir: &DirHandle,
+        name: &[u8],
+        path: &[u8],
+        relation: Option<Relation>,
+        depth: usize,
+    ) -> Result<(), ContributeError> {
+        let Some(link) = present(dir.read_link_child(name))? else { return Ok(()) };
+        let link = PathBuf::from(OsStr::from_bytes(&link));
+        let near = || Some(dir.real_path()?.join(&link));
+        let real = if link.is_absolute() { self.saving.layout.outside(&link) } else { near() };
+        let real = real.and_then(|real| real.canonicalize().ok());
+        let found = real.as_ref().and_then(|real| {
+            Some((DirHandle::open_root(real.parent()?).ok()?, real.file_name()?.as_bytes()))
+        });
+        let stat = found.as_ref().and_then(|(above, name)| above.stat_child(name).ok());
+        let top = path.split(|byte| *byte == b'/').nth(1).unwrap_or_default();
+        let is_data = relation.is_some()
+            || !path.starts_with(b"data/")
+            || top == b"base"
+            || top == b"global"
+            || top.starts_with(b"pg_") && !top.contains(&b'.') && top != b"pg_log";
+        match found.zip(stat) {
+            Some((_, stat)) if stat.kind == FileKind::Dir && !is_data => {
+                self.empty_directory(path, &self.top.clone())
+            }
+            Some(((above, name), stat))
+                if stat.uid == self.top.uid || stat.kind == FileKind::File && stat.mode12 & 4 != 0 =>
+            {
+                self.entry(&above, name, path, relation, depth)
+            }
+            _ => {
+                let (whose, path) = (&self.saving.source.spec.name, show_path(path));
+                let text =
+                    format!("database {whose}: {path} is left out: it leads to nothing that the server owns");
+                if is_data {
+                    self.saving.sink.lack(&text)
+                } else {
+                    self.saving.sink.warn(&text)
+                }
+                Ok(())
+            }
+        }
+    }
+
+    fn file(
+        &mut self,
+        dir: &DirHandle,
+        name: &[u8],
+        path: &[u8],
+        stat: &Stat,
+        relation: Option<Relation>,
+    ) -> Result<(), ContributeError> {
+        self.log.keep_up(self.saving)?;
+        let (owned, not_stored) = (self.owned(stat), fault(show_path(path)));
+        if self.saving.sink.put_unchanged(path, &owned).map_err(&not_stored)? {
+            self.bytes += stat.size;
+            return Ok(());
+        }
+        let Some((opened, stat)) = present(dir.open_regular_child(name))? else { return Ok(()) };
+        let (facts, owned) = (&self.saving.facts, self.owned(&stat));
+        let relation = relation.filter(|_| facts.has_checksums && self.saving.source.spec.verify);
+        let mut content = Checked::new(opened, stat.size, relation.map(|one| one.pages(facts, self.start)));
+        self.bytes += self.saving.sink.put_live(path, &owned, &mut content).map_err(&not_stored)?;
+        let place = show_path(path.strip_prefix(b"data/").unwrap_or(path));
+        self.damaged.extend(content.damage().map(|blocks| format!("{place} ({blocks})")));
+        Ok(())
+    }
+}

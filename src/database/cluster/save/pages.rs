@@ -1,0 +1,148 @@
+//! Reads a file of a running cluster, and verifies the checksums of its pages.
+//!
+//! A page that the server is writing looks damaged too. So one counts only if it reads the same again, and if the
+//! backup's log will not replace it anyway.
+
+use std::fs::File;
+use std::io;
+use std::os::unix::fs::FileExt as _;
+use std::thread;
+use std::time::Duration;
+
+use crate::database::cluster::save::facts::Facts;
+use crate::repo::snapshot::attachment::Fill;
+use crate::repo::wal::name::Lsn;
+use crate::repo::wal::page;
+use crate::sys::file::read_onto;
+
+/// Time for a write to end. Only the first damaged pages of a file get it.
+const PAUSE: Duration = Duration::from_millis(100);
+const PAUSES_MAX: usize = 3;
+/// A page that claims a position further past the backup's beginning has garbage there.
+const LOG_MAX_BYTES: u64 = 1 << 42;
+
+/// What the name of a file of a table or index says, such as `16384_fsm.2` or `t3_16384`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Relation {
+    pub number: u32,
+    /// The fork that an unlogged relation is reset to.
+    pub is_init: bool,
+    pub is_temporary: bool,
+    part: u32,
+}
+
+impl Relation {
+    pub fn of(name: &[u8]) -> Option<Self> {
+        let name = str::from_utf8(name).ok()?;
+        let session = name.strip_prefix('t').and_then(|rest| rest.split_once('_'));
+        let temporary = session.filter(|(session, _)| session.parse::<u32>().is_ok()).map(|(_, rest)| rest);
+        let name = temporary.unwrap_or(name);
+        let (name, part) = name.split_once('.').unwrap_or((name, "0"));
+        let (number, fork) = name.split_once('_').unwrap_or((name, "main"));
+        let (number, part) = (number.parse().ok()?, part.parse().ok()?);
+        let is_known = ["main", "fsm", "vm", "init"].contains(&fork);
+        is_known.then_some(Self { number, is_init: fork == "init", is_temporary: temporary.is_some(), part })
+    }
+
+    /// Its pages, for a backup that has begun at `start`.
+    pub fn pages(self, facts: &Facts, start: Lsn) -> Pages {
+        Pages { bytes: facts.page_bytes, first: self.part.wrapping_mul(facts.pages_per_file), start }
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+pub struct Pages {
+    bytes: usize,
+    /// The block number of the file's first page.
+    first: u32,
+    start: Lsn,
+}
+
+pub struct Checked {
+    file: File,
+    at: u64,
+    /// The length when it was opened; the log has what is added later.
+    size: u64,
+    pages: Option<Pages>,
+    damaged: Vec<u32>,
+}
+
+impl Checked {
+    pub fn new(file: File, size: u64, pages: Option<Pages>) -> Self {
+        Self { file, at: 0, size, pages, damaged: Vec::new() }
+    }
+
+    /// The damaged blocks, in words.
+    pub fn damage(&self) -> Option<String> {
+        match self.damaged[..] {
+            [] => None,
+            [block] => Some(format!("block {block}")),
+            [block, ..] => Some(format!("{} blocks from {block} on", self.damaged.len())),
+        }
+    }
+
+    fn check(&mut self, read: &[u8], pages: Pages) {
+        for (index, page) in read.chunks_exact(pages.bytes).enumerate() {
+            let at = self.at + (index * pages.bytes) as u64;
+            let block = pages.first.wrapping_add((at / pages.bytes as u64) as u32);
+            if page::is_sound(page, block)
+                || page::position(page).0.wrapping_sub(pages.start.0) < LOG_MAX_BYTES
+            {
+                continue;
+            }
+            if self.damaged.len() < PAUSES_MAX {
+                thread::sleep(PAUSE);
+            }
+            let mut again = vec![0; page.len()];
+            if self.file.read_exact_at(&mut again, at).is_ok() && again == page {
+                self.damaged.push(block);
+            }
+        }
+    }
+}
+
+impl Fill for Checked {
+    fn fill(&mut self, onto: &mut Vec<u8>, max_bytes: usize) -> io::Result<usize> {
+        let (before, wanted) = (onto.len(), (self.size - self.at).min(max_bytes as u64) as usize);
+        while onto.len() - before < wanted {
+            let missing = wanted - (onto.len() - before);
+            match read_onto(&self.file, onto, missing) {
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+                Ok(0) => break,
+                Ok(_) => {}
+            }
+        }
+        let read = &onto[before..];
+        self.pages.into_iter().for_each(|pages| self.check(read, pages));
+        self.at += read.len() as u64;
+        if read.len() < wanted {
+            // It was truncated; what it may grow by again would not follow whole pages.
+            self.size = self.at;
+        }
+        Ok(read.len())
+    }
+
+    /// A damaged file is read, and reported, each time.
+    fn is_lasting(&self) -> bool {
+        self.damaged.is_empty()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Relation;
+
+    #[test]
+    fn only_the_servers_own_names_are_those_of_relations() {
+        let of = |name: &str| {
+            Relation::of(name.as_bytes()).map(|it| (it.number, it.part, it.is_init, it.is_temporary))
+        };
+        assert_eq!(of("16384"), Some((16384, 0, false, false)));
+        assert_eq!(of("16384_init.2"), Some((16384, 2, true, false)));
+        assert_eq!(of("t3_16384_fsm"), Some((16384, 0, false, true)));
+        for name in ["PG_VERSION", "pg_filenode.map", "16384.bak", "16384_old", "tx_1"] {
+            assert_eq!(of(name), None, "{name}");
+        }
+    }
+}

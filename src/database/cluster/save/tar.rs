@@ -1,0 +1,97 @@
+//! A base backup by `pg_basebackup`, for a server whose files cannot be read here: one tar, with the log at its
+//! end. The program streams only a cluster without further tablespaces. From version 13 on the tar has a
+//! `backup_manifest`, against which a restore verifies each file.
+
+use crate::database::client::{fault, file};
+use crate::database::cluster::TAR;
+use crate::database::cluster::save::{Extent, Saving, manual};
+use crate::database::manifest::Manifest;
+use crate::database::postgres::{connection, with_secrets};
+use crate::repo::snapshot::attachment::{Attachment, ContributeError};
+
+const FILE: &str = "base.tar";
+
+impl Saving<'_> {
+    /// `is_here` is true if only the job's `options` keep the files from being read directly.
+    pub(super) fn as_tar(
+        &mut self,
+        into: &mut Attachment,
+        is_here: bool,
+    ) -> Result<(Option<Extent>, Manifest), ContributeError> {
+        let (source, facts) = (self.source, &self.facts);
+        let (server, name) = (&source.spec.server, &source.spec.name);
+        if !facts.may_replicate {
+            let role = &facts.role;
+            return Err(ContributeError(format!(
+                "the role {role} lacks the right REPLICATION, which a base backup needs: ALTER ROLE {role} REPLICATION"
+            )));
+        }
+        if let Some(space) = facts.tablespaces.first() {
+            let how = if is_here {
+                "leave out `options`, so that Lifeboat reads the files itself"
+            } else {
+                "run the job on the server's machine, as root or the server's account and with a superuser's role"
+            };
+            return Err(ContributeError(format!(
+                "pg_basebackup cannot stream the tablespace {}; {how}",
+                space.name
+            )));
+        }
+        if self.slot.is_none() {
+            self.sink.warn(&format!(
+                "database {name}: the server has no replication slot to spare, so this backup fails if a checkpoint \
+                 passes meanwhile; raise max_replication_slots"
+            ));
+        }
+        into.tool = Some(source.version_of("pg_basebackup")?);
+        let fixed = [
+            "--pgdata=-",
+            "--format=tar",
+            "--wal-method=fetch",
+            "--checkpoint=fast",
+            "--no-password",
+            "--verbose",
+        ];
+        let mut arguments: Vec<String> = fixed.map(String::from).into();
+        arguments.push(format!("--label=lifeboat {name}"));
+        arguments.extend(connection(server));
+        arguments.extend(server.options.iter().cloned());
+        let mut output =
+            source.listen(with_secrets(server, server.invocation("pg_basebackup", arguments)))?;
+        self.sink.put(file(FILE, TAR, "cluster"), &mut output).map_err(fault(FILE))?;
+        let extent = extent(&output.stderr_end());
+        if extent.is_none() {
+            self.sink.warn(&format!("database {name}: pg_basebackup did not report its WAL position"));
+        }
+        let mut steps = vec!["install -d -m 0700 -o postgres DIR".into(), format!("tar -x -C DIR < {FILE}")];
+        steps.extend((facts.major > 12).then(|| "pg_verifybackup DIR".into()));
+        Ok((extent, manual(FILE, steps, &facts.version)))
+    }
+}
+
+/// Reads the output of `pg_basebackup --verbose`.
+fn extent(words: &str) -> Option<Extent> {
+    let after = |mark: &str| words.split_once(mark)?.1.split_whitespace().next();
+    Some(Extent {
+        start: after("write-ahead log start point: ")?.parse().ok()?,
+        end: after("write-ahead log end point: ")?.parse().ok()?,
+        timeline: after(" on timeline ")?.parse().ok()?,
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::extent;
+
+    #[test]
+    fn the_position_is_read_from_what_the_program_says() {
+        let words = "pg_basebackup: initiating base backup, waiting for checkpoint to complete\n\
+                     pg_basebackup: checkpoint completed\n\
+                     pg_basebackup: write-ahead log start point: 0/2000028 on timeline 1\n\
+                     pg_basebackup: write-ahead log end point: 0/2000100\n\
+                     pg_basebackup: base backup completed";
+        let found = extent(words).unwrap();
+        assert_eq!((found.start.0, found.end.0, found.timeline), (0x200_0028, 0x200_0100, 1));
+        assert!(extent("something else").is_none());
+    }
+}

@@ -1,0 +1,122 @@
+//! Reads `global/pg_control`, and the limits of a server that it and the log record.
+//!
+//! The file's first fields have not moved since version 12. The others are found from the test value for
+//! floating-point numbers that follows them, and the checksum by trying each place.
+
+use crate::repo::wal::name::Lsn;
+
+use crc_fast::{CrcAlgorithm, checksum};
+
+/// Only the first sector is written in one piece, so all fields lie in it.
+const FIELDS_MAX_BYTES: usize = 512;
+const FLOAT_TEST: f64 = 1_234_567.0;
+
+pub(super) fn crc32c(bytes: &[u8]) -> u32 {
+    checksum(CrcAlgorithm::Crc32Iscsi, bytes) as u32
+}
+
+pub(super) fn field<const N: usize>(bytes: &[u8], at: usize) -> Option<[u8; N]> {
+    bytes.get(at..at + N)?.try_into().ok()
+}
+
+fn number(bytes: &[u8], at: usize) -> Option<u32> {
+    field(bytes, at).map(u32::from_le_bytes)
+}
+
+/// The settings that a server writes to its log whenever they change, because a replay depends on them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Limits([u32; 8]);
+
+impl Limits {
+    const NAMES: [&str; 8] = [
+        "max_connections",
+        "max_worker_processes",
+        "max_wal_senders",
+        "max_prepared_transactions",
+        "max_locks_per_transaction",
+        "wal_level",
+        "wal_log_hints",
+        "track_commit_timestamp",
+    ];
+
+    /// Reads the data of a record of changed parameters.
+    pub(super) fn of_record(data: &[u8]) -> Option<Self> {
+        Self::at(data, 0, [20, 24, 25])
+    }
+
+    /// `counts` is where the five numbers begin; the others are the places of the level and the two switches.
+    fn at(bytes: &[u8], counts: usize, [level, hints, times]: [usize; 3]) -> Option<Self> {
+        let count = |index: usize| number(bytes, counts + 4 * index);
+        let switch = |at: usize| bytes.get(at).copied().map(u32::from);
+        let level = number(bytes, level)?;
+        Some(Self([
+            count(0)?,
+            count(1)?,
+            count(2)?,
+            count(3)?,
+            count(4)?,
+            level,
+            switch(hints)?,
+            switch(times)?,
+        ]))
+    }
+
+    /// Each setting with its value, as a configuration file has them.
+    pub fn settings(&self) -> impl Iterator<Item = (&'static str, String)> {
+        Self::NAMES.into_iter().zip(self.0).map(|(name, value)| match name {
+            "wal_level" => (name, if value < 2 { "replica" } else { "logical" }.to_owned()),
+            _ => (name, value.to_string()),
+        })
+    }
+
+    /// The settings that are higher than in `before`.
+    pub fn raised_since(&self, before: &Self) -> impl Iterator<Item = (&'static str, String)> {
+        let is_raised = self.0.into_iter().zip(before.0).map(|(now, then)| now > then);
+        self.settings().zip(is_raised).filter_map(|(setting, is_raised)| is_raised.then_some(setting))
+    }
+
+    pub fn is_minimal(&self) -> bool {
+        self.0[5] == 0
+    }
+
+    pub fn prepared_transactions(&self) -> u32 {
+        self.0[3]
+    }
+
+    /// These limits, with room for the prepared transactions that `earlier` had room for.
+    pub fn after(mut self, earlier: &Self) -> Self {
+        self.0[3] = self.0[3].max(earlier.0[3]);
+        self
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Control {
+    pub system: u64,
+    /// Part of the name of the cluster's directory in a tablespace.
+    pub catalog_version: u32,
+    /// Where the record of the last checkpoint lies.
+    pub checkpoint: Lsn,
+    pub timeline: u32,
+
+    pub limits: Limits,
+}
+
+impl Control {
+    /// `None` unless the checksum holds, which it does not while the server is writing the file.
+    pub fn of(bytes: &[u8]) -> Option<Self> {
+        let bytes = bytes.get(..FIELDS_MAX_BYTES)?;
+        let test = (136..FIELDS_MAX_BYTES)
+            .step_by(8)
+            .find(|at| field(bytes, *at) == Some(FLOAT_TEST.to_le_bytes()))?;
+        (test..FIELDS_MAX_BYTES).step_by(4).find(|at| number(bytes, *at) == Some(crc32c(&bytes[..*at])))?;
+        Some(Self {
+            system: u64::from_le_bytes(field(bytes, 0)?),
+            catalog_version: number(bytes, 12)?,
+            checkpoint: Lsn(u64::from_le_bytes(field(bytes, 32)?)),
+            timeline: number(bytes, 48)?,
+
+            limits: Limits::at(bytes, test - 28, [test - 36, test - 32, test - 8])?,
+        })
+    }
+}

@@ -1,0 +1,74 @@
+//! Which timeline `latest` means.
+//!
+//! After a recovery, one timeline takes over from another, and the newer one is meant. After a failover the old
+//! primary may come back, and then two servers write: nothing in the log tells which of them people use. A later
+//! base backup does, because the job has chosen its server.
+
+use crate::base::time::Timestamp;
+use crate::repo::wal::base::Span;
+use crate::repo::wal::log::{Line, Log};
+use crate::repo::wal::target::exact;
+
+/// Another timeline that `latest` passes over.
+#[derive(Clone, Debug)]
+pub struct Rival<'a> {
+    pub line: &'a Line,
+    /// Its last transaction in a segment of its own. In the segment of the fork, that may be one that both have.
+    pub last: Option<Timestamp>,
+    /// True if it may be the one that is meant.
+    pub is_open: bool,
+}
+
+/// The line that was written last, to judge by its commits and its `bases`; of equals the highest.
+pub fn newest<'a>(log: &'a Log, bases: &[Span]) -> Option<&'a Line> {
+    log.lines.iter().max_by_key(|line| {
+        let on_line = bases.iter().filter(|base| line.has(base)).map(|base| base.finished);
+        (on_line.chain(log.last_commit(line)).max(), line.timeline)
+    })
+}
+
+/// The timelines that somebody who recovers `chosen` should know of.
+pub fn rivals<'a>(log: &'a Log, chosen: &Line, bases: &[Span]) -> Vec<Rival<'a>> {
+    let rival = |line: &'a Line| {
+        let fork = chosen.fork(line)?.0 >> log.size_bits;
+        let commits = |line: &Line, from: u64| -> Vec<Timestamp> {
+            let along = log.along(line, from).into_iter().filter(|(_, stored, _)| log.is_sound(stored));
+            along.filter_map(|(_, stored, _)| stored.last_commit()).collect()
+        };
+        let last = commits(line, fork).into_iter().max();
+        let is_own = |base: &&Span| chosen.has(base) && !line.has(base);
+        let is_settled = bases.iter().filter(is_own).any(|base| Some(base.finished) > last);
+        if line.timeline > chosen.timeline {
+            return Some(Rival { line, last, is_open: last.is_some() && !is_settled });
+        }
+        let shared = log.segment(chosen, fork).and_then(|stored| stored.last_commit());
+        let has_more = !commits(line, fork + 1).is_empty() || last > shared;
+        let has_outlived = commits(chosen, fork + 1).first().is_some_and(|first| last > Some(*first));
+        (has_more && !is_settled).then_some(Rival { line, last, is_open: has_outlived })
+    };
+    log.lines.iter().filter(|line| *line != chosen).filter_map(rival).collect()
+}
+
+impl Rival<'_> {
+    /// Why `latest` has no one meaning.
+    pub fn question(&self, log: &Log, chosen: &Line) -> String {
+        let until = |last: Option<Timestamp>| {
+            last.map(|last| format!(" (until {})", exact(last))).unwrap_or_default()
+        };
+        let (own, other) = (chosen.timeline, self.line.timeline);
+        format!(
+            "timeline {own}{} and timeline {other}{} each have transactions that the other lacks, as when a \
+             primary comes back after a failover; choose with `--timeline {own}` or `--timeline {other}`",
+            until(log.last_commit(chosen)),
+            until(self.last)
+        )
+    }
+
+    /// What a recovery of `chosen` leaves out.
+    pub fn remark(&self, chosen: &Line) -> String {
+        let (own, other) = (chosen.timeline, self.line.timeline);
+        let until =
+            self.last.map(|last| format!(", with transactions until {}", exact(last))).unwrap_or_default();
+        format!("this follows timeline {own}; the log also has timeline {other}{until}: `--timeline {other}`")
+    }
+}

@@ -1,0 +1,88 @@
+//! What the files of a server on this machine tell of its log, which no listing of the repository does.
+
+use std::fs;
+use std::io::Read as _;
+use std::path::Path;
+
+use crate::base::time::Timestamp;
+use crate::repo::wal::control::Control;
+use crate::repo::wal::error::WalError;
+use crate::repo::wal::name::{File, Lsn, SIZE_BITS, segment_name};
+use crate::repo::wal::records::{Header, summarise};
+use crate::sys::error::SysError;
+use crate::sys::file::read_bounded;
+
+/// The system identifier of the cluster in the directory `data`.
+pub fn system_of(data: &Path) -> Result<u64, WalError> {
+    let (path, mut bytes) = (data.join("global/pg_control"), [0; 8]);
+    let read = fs::File::open(&path).and_then(|mut file| file.read_exact(&mut bytes));
+    read.map_err(|error| SysError::at("read", &path, error))?;
+    Ok(u64::from_le_bytes(bytes))
+}
+
+/// The names of the files that wait in the log directory `dir`, in order.
+pub fn waiting(dir: &Path) -> std::io::Result<Vec<String>> {
+    let entries = fs::read_dir(dir.join("archive_status"))?.flatten();
+    let name = |entry: fs::DirEntry| Some(entry.file_name().to_str()?.strip_suffix(".ready")?.to_owned());
+    let mut names: Vec<String> =
+        entries.filter_map(name).filter(|name| File::parse(name).is_some()).collect();
+    names.sort();
+    Ok(names)
+}
+
+/// The size of the segment `path`, as a logarithm, if the cluster `system` has written it.
+fn size_bits(path: &Path, system: u64) -> Option<u32> {
+    let (mut file, mut start) = (fs::File::open(path).ok()?, [0; 32]);
+    file.read_exact(&mut start).ok()?;
+    let bits = file.metadata().ok()?.len().trailing_zeros();
+    (start[24..] == system.to_le_bytes() && SIZE_BITS.contains(&bits)).then_some(bits)
+}
+
+/// The segments of `system` in the log directory `dir`, of `timeline` or a later one and from the position `from`
+/// on, that have one of `marks`, such as `.done`.
+pub fn marked(dir: &Path, system: u64, (timeline, from): (u32, Lsn), marks: &[&str]) -> Vec<String> {
+    let is_wanted = |name: &String| {
+        let Some(File::Segment(place)) = File::parse(name) else { return false };
+        size_bits(&dir.join(name), system)
+            .is_some_and(|bits| place.timeline >= timeline && place.number(bits) >= from.0 >> bits)
+    };
+    let name_of = |entry: fs::DirEntry| {
+        let name = entry.file_name().into_string().ok()?;
+        marks.iter().find_map(|mark| name.strip_suffix(*mark)).map(str::to_owned)
+    };
+    let entries = fs::read_dir(dir.join("archive_status")).into_iter().flatten().flatten();
+    let mut names: Vec<String> = entries.filter_map(name_of).filter(is_wanted).collect();
+    names.sort();
+    names
+}
+
+/// The segment before the last checkpoint of the cluster in `data`, if that follows `from` on `timeline` and does not
+/// wait to be archived. The server may have removed it long ago, with its mark.
+pub fn passed(data: &Path, system: u64, (timeline, from): (u32, Lsn)) -> Option<String> {
+    let control = Control::of(&read_bounded(&data.join("global/pg_control"), 64 << 10).ok()?)?;
+    let dir = data.join("pg_wal");
+    let name_at = |bits: u32, back: u64| {
+        segment_name(timeline, (control.checkpoint.0 >> bits).saturating_sub(back), bits)
+    };
+    let bits =
+        SIZE_BITS.into_iter().find(|bits| size_bits(&dir.join(name_at(*bits, 0)), system) == Some(*bits))?;
+    let (name, is_later) = (name_at(bits, 1), control.checkpoint.0 >> bits > from.0 >> bits);
+    let is_waiting = dir.join(format!("archive_status/{name}.ready")).exists();
+    (control.timeline == timeline && is_later && !is_waiting).then_some(name)
+}
+
+/// The segment in `dir` that the server was writing, which follows `from` on `timeline`, with the time of its last
+/// commit; `None` if it has none.
+pub fn unfinished_commits(
+    dir: &Path,
+    system: u64,
+    (timeline, from): (u32, Lsn),
+) -> Option<(String, Timestamp)> {
+    SIZE_BITS.into_iter().find_map(|bits| {
+        let name = segment_name(timeline, from.0.div_ceil(1 << bits), bits);
+        size_bits(&dir.join(&name), system).filter(|own| *own == bits)?;
+        let segment = read_bounded(&dir.join(&name), 1 << bits).ok()?;
+        let header = Header::of(&segment).filter(|header| header.start >= from)?;
+        Some((name, summarise(&segment, &header).last_commit?))
+    })
+}

@@ -1,0 +1,67 @@
+//! Acts in another account's directory with that account's rights.
+//!
+//! Root must not write where somebody else can put a link in its way. Linux keeps the ids of each thread, so one
+//! thread gives up root and does the work.
+
+use std::io;
+use std::path::Path;
+use std::thread;
+
+use rustix::process::{Gid, Uid};
+use rustix::thread::{
+    CapabilitySet, CapabilitySets, set_capabilities, set_keep_capabilities, set_thread_groups,
+    set_thread_res_gid, set_thread_res_uid,
+};
+
+use crate::sys::process;
+
+/// The numbers of an account and its group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct Owner {
+    pub uid: u32,
+    pub gid: u32,
+}
+
+impl Owner {
+    /// Runs `act` as this account. It may pass through any directory, such as root's home, but writes only
+    /// where the account may. A process that is not root's keeps its own rights.
+    pub fn act<T: Send>(self, act: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+        self.in_thread(CapabilitySet::DAC_READ_SEARCH, act)
+    }
+
+    /// Like [`Owner::act`], with no more than the account's own rights.
+    pub fn act_alone<T: Send>(self, act: impl FnOnce() -> io::Result<T> + Send) -> io::Result<T> {
+        self.in_thread(CapabilitySet::empty(), act)
+    }
+
+    /// True if the account can get to `path` by itself.
+    pub fn reaches(self, path: &Path) -> bool {
+        self.act_alone(|| path.metadata()).is_ok()
+    }
+
+    fn in_thread<T: Send>(
+        self,
+        kept: CapabilitySet,
+        act: impl FnOnce() -> io::Result<T> + Send,
+    ) -> io::Result<T> {
+        if !process::is_root() || self.uid == 0 {
+            return act();
+        }
+        let (uid, gid) = (Uid::from_raw(self.uid), Gid::from_raw(self.gid));
+        let as_owner = || {
+            set_keep_capabilities(true)?;
+            set_thread_groups(&[])?;
+            set_thread_res_gid(gid, gid, gid)?;
+            set_thread_res_uid(uid, uid, uid)?;
+            let only =
+                |set| CapabilitySets { effective: set, permitted: set, inheritable: CapabilitySet::empty() };
+            // Root in a container may not have what is to be kept.
+            set_capabilities(None, only(kept))
+                .or_else(|_| set_capabilities(None, only(CapabilitySet::empty())))?;
+            act()
+        };
+        thread::scope(|scope| {
+            scope.spawn(as_owner).join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+        })
+    }
+}
