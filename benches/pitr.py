@@ -1,15 +1,12 @@
 #!/usr/bin/env python3
-"""Proves recovery to a point in time, and measures it beside pgBackRest. Run it as root.
+"""Measures backups and recoveries of PostgreSQL beside pgBackRest. Run it as root.
 
-    python3 benches/pitr.py campaign --lifeboat target/release/lifeboat [--recoveries 100]
+    python3 benches/pitr.py clusters --lifeboat target/release/lifeboat --scale 140 --work /dev/shm
     python3 benches/pitr.py compare --lifeboat target/release/lifeboat [--weed PATH --delay 50] [--rounds 3]
     python3 benches/pitr.py space --lifeboat target/release/lifeboat
 
-`campaign` runs pgbench, whose every transaction also writes its id into a ledger. Meanwhile archivers are killed with
-SIGKILL, the store is taken away, and base backups are made. Then the server is recovered in place to an earlier moment, and
-all that happens again on the new timeline. Each recovery to a random moment must hold exactly the transactions that
-`pg_waldump` shows before the first commit after that moment, with pgbench's balances in agreement; or it must refuse, which
-is right only outside of the time in which a timeline has committed.
+`clusters` has both tools make a first backup of the same cluster, a later one after pgbench has changed its accounts all over and
+left a further table alone, a restore, and a delta restore. A restore lasts until the server answers, and its rows are summed.
 
 `compare` has both tools archive the same waiting segments, called as the server calls them, and recover the same cluster
 until it answers. With `--weed`, the repositories are on a SeaweedFS behind the delaying proxy of remote.py. `space` makes
@@ -21,37 +18,25 @@ import argparse
 import os
 import pwd
 import random
-import re
 import shutil
 import signal
 import statistics
 import subprocess
 import sys
 import tempfile
-import threading
 import time
 from collections.abc import Callable
-from datetime import datetime
 from pathlib import Path
 
 import remote
 
 ACCOUNT = pwd.getpwnam("nobody")
-COMMIT = re.compile(r"tx: +(\d+), lsn: (\w+)/(\w+),.*desc: COMMIT (\S+ \S+) UTC")
-TRANSACTION = r"""\set aid random(1, 100000)
-\set delta random(-5000, 5000)
-BEGIN;
-UPDATE pgbench_accounts SET abalance = abalance + :delta WHERE aid = :aid;
-INSERT INTO ledger VALUES (txid_current(), :delta);
-END;
-"""
-Commit = tuple[int, float]
 
 
 class Site:
-    """A server with segments of `segment_mib`, and a repository at `url` into which it archives."""
+    """A server, and a repository at `url` into which it archives."""
 
-    def __init__(self, args: argparse.Namespace, work: Path, segment_mib: int, url: str = "") -> None:
+    def __init__(self, args: argparse.Namespace, work: Path, url: str = "") -> None:
         self.work, self.bin, self.data = work, Path(args.bin), work / "pg/data"
         self.program, self.url = work / "lifeboat", url or str(work / "repo")
         self.env = {"PATH": f"{self.bin}:/usr/bin:/bin", "TZ": "UTC", "HOME": str(work / "pg"), "PGUSER": "postgres"}
@@ -62,7 +47,7 @@ class Site:
         work.chmod(0o755)
         (work / "pg").mkdir()
         os.chown(work / "pg", ACCOUNT.pw_uid, ACCOUNT.pw_gid)
-        self.run("initdb", "-D", self.data, "-Atrust", "-Upostgres", "--no-sync", f"--wal-segsize={segment_mib}")
+        self.run("initdb", "-D", self.data, "-Atrust", "-Upostgres", "--no-sync", "--data-checksums")
         with open(self.data / "postgresql.conf", "a") as settings:
             settings.write("listen_addresses = ''\nwal_keep_size = 20GB\narchive_mode = on\nautovacuum = off\n")
         self.run("age-keygen", "-o", work / "key", as_root=True)
@@ -125,107 +110,6 @@ class Site:
     def close(self) -> None:
         for data in list(self.running):
             self.stop(data)
-
-
-def kill_archivers(site: Site, is_over: threading.Event, killed: list[int]) -> None:
-    """Kills one in three of this site's own `wal push`, at some point of its work."""
-    seen: set[int] = set()
-    while not is_over.wait(0.005):
-        for pid in descendants(int((site.data / "postmaster.pid").read_text().split()[0])) - seen:
-            try:
-                if Path(f"/proc/{pid}/exe").readlink() == site.program:
-                    seen.add(pid)
-                    if random.random() < 1 / 3:
-                        time.sleep(random.random() * 0.02)
-                        os.kill(pid, signal.SIGKILL)
-                        killed.append(pid)
-            except OSError:
-                pass  # It has ended.
-
-
-def descendants(pid: int) -> set[int]:
-    try:
-        children = set(map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split()))
-    except OSError:
-        return set()
-    return children.union(*map(descendants, children))
-
-
-def live(site: Site, seconds: float, timeline: int, killed: list[int]) -> list[Commit]:
-    """Runs pgbench among the faults. Returns the commits of the timeline, in the order of its log."""
-    start, is_over = site.sql("SELECT pg_current_wal_lsn()"), threading.Event()
-    killer = threading.Thread(target=kill_archivers, args=(site, is_over, killed))
-    words = ("pgbench", "-n", "-c4", "-R400", f"-T{seconds:.0f}", "-f", site.work / "transaction.sql")
-    load = threading.Thread(target=site.run, args=words)
-    killer.start()
-    load.start()
-    for step in range(5):
-        time.sleep(seconds / 6)
-        if step == 2:
-            (site.work / "repo").rename(site.work / "away")
-            time.sleep(seconds / 6)
-            (site.work / "away").rename(site.work / "repo")
-        elif step % 3 == 1:
-            site.lifeboat("backup", "db")
-        else:
-            site.sql("CHECKPOINT")
-    load.join()
-    end = site.sql("SELECT pg_current_wal_lsn()")
-    is_over.set()
-    killer.join()
-    site.drain()
-    dump = site.run("pg_waldump", "-p", site.data / "pg_wal", "-t", timeline, "-s", start, "-e", end, "-rTransaction")
-    return [(int(one[1]), datetime.fromisoformat(one[4] + "+00:00").timestamp()) for one in COMMIT.finditer(dump)]
-
-
-def spelled(moment: float) -> str:
-    return datetime.fromtimestamp(moment).astimezone().isoformat()
-
-
-def until(commits: list[Commit], moment: float) -> list[Commit]:
-    return commits[: next((at for at, (_, when) in enumerate(commits) if when > moment), len(commits))]
-
-
-def campaign(args: argparse.Namespace, site: Site) -> None:
-    site.run("pgbench", "-iq", "-s1")
-    site.sql("CREATE TABLE ledger (xid bigint PRIMARY KEY, delta int)")
-    (site.work / "transaction.sql").write_text(TRANSACTION)
-    site.lifeboat("backup", "db")
-    killed: list[int] = []
-    first = live(site, args.seconds, 1, killed)
-    fork = first[len(first) * 2 // 5][1]
-    site.stop(site.data)
-    if (done := site.restore("--at", spelled(fork), "--replace")).returncode:
-        sys.exit(done.stderr)
-    site.start(site.data)
-    second = live(site, args.seconds, 2, killed)
-    site.stop(site.data)
-    site.lifeboat("check", "--read-data")
-    print(f"{len(first)} and {len(second)} transactions; {len(killed)} archivers killed", flush=True)
-    exact, refused, copy = [0, 0, 0], 0, site.work / "pg/copy"
-    while sum(exact) < args.recoveries:
-        own = random.choice([first, second])
-        # Half are the very time of a commit; a few lie where no timeline was alive.
-        moment = random.choice([random.choice(own)[1], round(random.uniform(own[0][1], own[-1][1] + 3), 6)])
-        own = second if moment >= second[0][1] else first
-        expected = until(first, moment) if own is first else until(first, fork) + until(second, moment)
-        done = site.restore("--at", spelled(moment), "--to", copy)
-        if done.returncode:
-            if moment < max(when for _, when in own) or done.returncode != 2 or (copy / "PG_VERSION").exists():
-                sys.exit(f"wrongly refused {spelled(moment)}: {done.stderr}")
-            refused += 1
-            continue
-        site.start(copy, 5433, "-c fsync=off")
-        found = sorted(map(int, site.sql("SELECT xid FROM ledger", 5433).split()))
-        sums = site.sql("SELECT (SELECT sum(abalance) FROM pgbench_accounts) - coalesce(sum(delta), 0) FROM ledger", 5433)
-        site.stop(copy)
-        if found != sorted(xid for xid, _ in expected) or sums != "0" or f"transaction {expected[-1][0]} " not in done.stdout:
-            sys.exit(f"WRONG at {spelled(moment)}: {len(found)} rows for {len(expected)}, sums {sums}\n{done.stdout}")
-        shutil.rmtree(copy)
-        exact[2 if own is second else int(moment > fork)] += 1
-        print(".", end="", flush=True)
-    print(f"\nexact: {exact[0]} before the fork, {exact[1]} on the abandoned timeline, {exact[2]} on the new one")
-    print(f"refused: {refused}, each after the last commit of a timeline; wrong: 0")
 
 
 def backrest(site: Site, port: int = 0) -> Callable[..., str]:
@@ -322,6 +206,65 @@ def compare(args: argparse.Namespace, site: Site, port: int) -> None:
         print(f"{what}: lifeboat {one:.3f} s, pgBackRest {two:.3f} s, ratio {two / one:.2f}")
 
 
+def clusters(args: argparse.Namespace, site: Site) -> None:
+    site.sql("ALTER SYSTEM SET archive_command = 'true'")
+    site.sql("ALTER SYSTEM SET wal_keep_size = 0")
+    site.sql("SELECT pg_reload_conf()")
+    site.run("pgbench", "-iq", "-IdtGp", f"-s{args.scale // 2}")
+    events = f"SELECT n, md5(n::text) a, md5((-n)::text) b, now() at FROM generate_series(1, {args.scale * 65_000}) n"
+    site.sql(f"CREATE TABLE events AS {events}")
+    site.sql("VACUUM FREEZE")
+    site.drain()
+    peer, copy = backrest(site), site.work / "pg/copy"
+    print(f"the cluster: {size(site.data) - size(site.data / 'pg_wal'):.0f} MiB", flush=True)
+    total = "SELECT sum(abalance), (SELECT count(*) FROM events) FROM pgbench_accounts"
+    figures: dict[str, tuple[list[float], list[float]]] = {}
+
+    def measure(what: str, tool: int, work: Callable[..., object], *words: object) -> None:
+        figures.setdefault(what, ([], []))[tool].append(seconds := timed(work, *words))
+        print(f"{what}, {('lifeboat', 'pgBackRest')[tool]}: {seconds:.2f} s", flush=True)
+
+    def change(port: int) -> None:
+        site.run("pgbench", "-n", "-p", port, "-c2", "-t1000")
+        site.sql("CHECKPOINT", port)
+
+    def restore(tool: int, is_delta: bool) -> None:
+        if tool:
+            peer("restore", f"--pg1-path={copy}", "--archive-mode=off", *["--delta"] * is_delta)
+        else:
+            site.lifeboat("database", "restore", "main", "--at=latest", "--to", copy, *["--replace", "--delta"] * is_delta)
+        site.start(copy, 5433)
+        while site.sql("SELECT pg_is_in_recovery()", 5433) == "t":
+            time.sleep(0.05)
+
+    for _ in range(args.rounds):
+        # Each round begins with empty repositories, apart from the log.
+        site.sql("CHECKPOINT")
+        site.drain()
+        for name in ("packs", "index", "snapshots", "sessions", "hosts"):
+            site.run("sh", "-c", 'find "$0" -type f -delete 2> /dev/null; true', site.work / "repo" / name, as_root=True)
+        for name in ("state", "cache"):
+            shutil.rmtree(site.work / name, ignore_errors=True)
+        measure("first backup", 0, site.lifeboat, "backup", "db")
+        measure("first backup", 1, peer, "backup", "--type=full", "--repo1-retention-full=1")
+        change(5432)
+        site.drain()
+        # pgBackRest reads again what has changed in the second of its last backup.
+        time.sleep(1)
+        measure("later backup", 0, site.lifeboat, "backup", "db")
+        measure("later backup", 1, peer, "backup", "--type=incr")
+        for tool in (0, 1):
+            for what in ("restore", "delta restore"):
+                measure(what, tool, restore, tool, what != "restore")
+                assert site.sql(total, 5433) == site.sql(total)
+                change(5433)
+                site.stop(copy)
+            shutil.rmtree(copy)
+    for what, (own, other) in figures.items():
+        one, two = statistics.median(own), statistics.median(other)
+        print(f"{what}: lifeboat {one:.2f} s, pgBackRest {two:.2f} s, ratio {two / one:.2f}")
+
+
 def size(directory: Path) -> float:
     return sum(path.stat().st_size for path in directory.rglob("*") if path.is_file()) / 2**20
 
@@ -359,12 +302,12 @@ def with_tls(work: Path, port: int) -> tuple[subprocess.Popen[bytes], int]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    parser.add_argument("mode", choices=["campaign", "compare", "space"])
+    parser.add_argument("mode", choices=["clusters", "compare", "space"])
     parser.add_argument("--lifeboat", required=True)
     parser.add_argument("--bin", default="/usr/lib/postgresql/15/bin", help="PostgreSQL's programs, 13 or later")
     parser.add_argument("--work", default="/var/tmp")
     parser.add_argument("--weed")
-    for name, default in (("recoveries", 100), ("seconds", 30), ("rounds", 3), ("scale", 5), ("delay", 50)):
+    for name, default in (("rounds", 3), ("scale", 5), ("delay", 50)):
         parser.add_argument(f"--{name}", type=int, default=default)
     parser.add_argument("--transactions", type=int, default=200, help="of pgbench, between two backups of `space`")
     args = parser.parse_args()
@@ -379,14 +322,14 @@ def main() -> None:
             endings.append(socat.kill)
             port = remote.Proxy(port, args.delay).port
             url = f"s3://{remote.BUCKET}/lifeboat?endpoint=https://127.0.0.1:{port}&ca-bundle={work}/tls.crt"
-        site = Site(args, work, 1 if args.mode == "campaign" else 16, url)
+        site = Site(args, work, url)
         endings.append(site.close)
         site.start(site.data)
         site.lifeboat("wal", "setup", "--apply")
         if args.mode == "compare":
             compare(args, site, port)
         else:
-            (campaign if args.mode == "campaign" else space)(args, site)
+            (clusters if args.mode == "clusters" else space)(args, site)
     finally:
         for ending in reversed(endings):
             ending()
