@@ -68,8 +68,9 @@ fn row(kind: ObjectKind) -> Row {
         ObjectKind::Evidence => row("journal-00000000", "runs/junk/journal-00000000", &[Damage, Plant]),
         ObjectKind::Runbook => row("greet/", "greet/00000002", &[Damage, Plant]),
         ObjectKind::Log => {
+            // Junk beside a sound segment blocks no recovery, so it is only warned of.
             let rival = format!("7723674612090485386/0000000100000000/000000010000000000000009-{NAME}-20-0");
-            row("000000010000000000000008-", &rival, all)
+            row("000000010000000000000008-", &rival, &[Lose, Hide, Damage])
         }
         ObjectKind::Barrier => Row { noticed: &[], ..row("state", "junk", all) },
         ObjectKind::Probe

@@ -113,12 +113,15 @@ fn written_in(data: &Path) -> Options {
 
 /// The options that give the server a port and a directory for its socket that it can use here.
 fn free_address(site: &Site<'_>, added: &Options) -> Options {
-    // A role that may only replicate cannot ask the server for its settings.
-    let written = if site.layout.settings.is_empty() { written_in(&site.data.dir) } else { Options::new() };
-    let setting =
-        |name: &str| added.get(name).or(written.get(name)).map(String::as_str).or(site.layout.setting(name));
-    let sockets: Vec<&str> =
-        setting(SOCKETS).into_iter().flat_map(|all| all.split(',')).map(str::trim).collect();
+    // The server keeps some settings from a role that may only replicate.
+    let written = written_in(&site.data.dir).remove(SOCKETS);
+    let setting = |name: &str| added.get(name).map(String::as_str).or(site.layout.setting(name));
+    let sockets: Vec<&str> = setting(SOCKETS)
+        .or(written.as_deref())
+        .into_iter()
+        .flat_map(|all| all.split(','))
+        .map(str::trim)
+        .collect();
     let mut changes = Options::new();
     if sockets.iter().any(|dir| dir.starts_with('/') && !Path::new(dir).is_dir()) {
         changes.insert(SOCKETS.into(), "/tmp".into());
