@@ -1,0 +1,243 @@
+//! Looks at what a place holds, and refuses one that must not be written.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::thread;
+use std::time::{Duration, Instant};
+
+use crate::database::cluster::layout::UNSAVED;
+use crate::database::cluster::recover::error::{RecoveryError, cannot};
+use crate::database::cluster::recover::place::{Place, exists, is_mount_point, names, real, remove};
+use crate::database::cluster::recover::site::{LOG, Site, UNFINISHED};
+use crate::database::cluster::recover::{Supply, journal};
+use crate::database::cluster::{PLACE, TAR};
+use crate::repo::wal::base::SYSTEM;
+use crate::repo::wal::local::system_of;
+use crate::sys::holders::{data_elsewhere, holders, identity};
+use crate::sys::{process, space};
+use crate::system::action::recovery::Occupant;
+use crate::system::action::task::Cause;
+use crate::text::escape::path as shown;
+use crate::text::format;
+
+/// The first number that `initdb` gives to nothing.
+const FIRST_OWN_OID: u64 = 16384;
+/// How long the server of a killed attempt may take to notice.
+const ENDING: Duration = Duration::from_secs(60);
+
+/// The process of a server that runs in `dir`, or keeps data there.
+fn server_in(dir: &Path) -> Option<u32> {
+    let wanted = identity(dir)?;
+    let mut servers: Vec<_> =
+        holders().into_iter().filter(|it| ["postgres", "postmaster"].contains(&&*it.program)).collect();
+    servers.sort_by_key(|server| (server.directory, server.process));
+    servers.dedup_by_key(|server| server.directory);
+    let uses = |process: u32| data_elsewhere(process).contains(&wanted);
+    let found = servers.iter().find(|server| server.directory == Some(wanted) || uses(server.process));
+    // Another account's processes do not show their directories.
+    let named = fs::read_to_string(dir.join("postmaster.pid"))
+        .ok()
+        .and_then(|text| text.lines().next()?.parse().ok());
+    let is_hidden = |pid: &u32| {
+        let program = fs::read_to_string(format!("/proc/{pid}/comm")).unwrap_or_default();
+        program.starts_with("post")
+            && identity(format!("/proc/{pid}/cwd")).is_none()
+            && process::is_alive(*pid)
+    };
+    found.map(|server| server.process).or(named.filter(is_hidden))
+}
+
+impl Site<'_> {
+    /// Undoes and removes what a killed attempt has left.
+    pub(super) fn take_over_attempt(&mut self) -> Result<(), RecoveryError> {
+        self.take_lock()?;
+        let dir = &self.data.dir;
+        // Earlier releases have worked here; a server that somebody has started there makes it theirs.
+        let earlier = dir.join(".lifeboat-restore");
+        let is_left = !earlier.join("postmaster.opts").exists() || earlier.join("lifeboat-recovery").exists();
+        let own = self.data.stages().into_iter().chain(is_left.then(|| earlier.clone()));
+        for stage in own.chain(self.is_unfinished().then(|| dir.clone())).filter(|stage| stage.is_dir()) {
+            let begun = Instant::now();
+            while let Some(pid) = server_in(&stage) {
+                if begun.elapsed() > ENDING {
+                    return Err(RecoveryError::failed(format!(
+                        "a server is running in {}, as process {pid}",
+                        shown(&stage)
+                    )));
+                }
+                thread::sleep(Duration::from_millis(100));
+            }
+        }
+        journal::undo(&self.data, self.owner)?;
+        self.data.clear()?;
+        if is_left { remove(&earlier).map_err(cannot("remove", &earlier)) } else { Ok(()) }
+    }
+
+    fn has_cluster(&self) -> bool {
+        exists(&self.data.dir.join("PG_VERSION"))
+    }
+
+    fn is_unfinished(&self) -> bool {
+        fs::read_to_string(self.data.dir.join("postgresql.auto.conf"))
+            .is_ok_and(|text| text.contains(UNFINISHED))
+    }
+
+    /// True if the cluster that is there is as `initdb` made it.
+    fn is_unused(&self) -> bool {
+        let (base, spaces) = (self.data.dir.join("base"), names(&self.data.dir.join("pg_tblspc")));
+        let databases = names(&base);
+        let files = databases.iter().flat_map(|database| names(&base.join(database)));
+        let is_own = |name: &std::ffi::OsString| {
+            name.to_string_lossy().parse().is_ok_and(|oid: u64| oid >= FIRST_OWN_OID)
+        };
+        !databases.is_empty()
+            && spaces.is_empty()
+            && !files.chain(databases.clone()).any(|name| is_own(&name))
+    }
+
+    fn may_replace(&self) -> bool {
+        match self.recovery.occupant {
+            Occupant::Refuse => false,
+            Occupant::SetAsideUnused => self.is_unused(),
+            Occupant::SetAside | Occupant::Overwrite => true,
+        }
+    }
+
+    /// The entries of the data directory that are replaced; a mount point for the log stays.
+    pub fn old_contents(&self) -> Vec<std::ffi::OsString> {
+        let mut contents = self.data.contents();
+        contents.retain(|name| name != LOG || !is_mount_point(&self.data.dir.join(LOG)));
+        contents
+    }
+
+    pub(super) fn admit_occupant(&self, supply: &Supply<'_>) -> Result<(), RecoveryError> {
+        let (dir, contents) = (&self.data.dir, self.old_contents());
+        let is_cluster = self.has_cluster() || self.is_unfinished() || exists(&dir.join("global/pg_control"));
+        let refuse = |why: &str| Err(RecoveryError::failed(format!("{} {why}", shown(dir))));
+        if exists(dir) && !dir.is_dir() {
+            return refuse("is not a directory");
+        }
+        if contents.is_empty() {
+            return Ok(());
+        }
+        if !is_cluster {
+            return refuse("is not empty, and holds no cluster: move its contents away first");
+        }
+        if !self.may_replace() {
+            return refuse("is not empty: it holds a cluster").map_err(|error| error.because(Cause::Exists));
+        }
+        if let Some(pid) = server_in(dir) {
+            return Err(running(dir, pid));
+        }
+        let is_other = |system: u64| supply.dump.details.get(SYSTEM) != Some(&system.to_string());
+        if self.is_delta() && system_of(dir).is_ok_and(is_other) && !self.is_unused() {
+            return refuse(
+                "holds another cluster, which --delta would destroy; without it, that one is kept",
+            );
+        }
+        match contents.iter().find(|name| !self.is_delta() && is_mount_point(&dir.join(name))) {
+            Some(name) => refuse(&format!(
+                "has the mount point {}, which cannot be set aside; --delta can write there",
+                name.display()
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Fails if a server was started in any place since it was claimed.
+    pub fn expect_stopped(&self) -> Result<(), RecoveryError> {
+        let mut occupied = self.places().filter(|place| !place.is_direct() && !place.contents().is_empty());
+        occupied.find_map(|place| Some(running(&place.dir, server_in(&place.dir)?))).map_or(Ok(()), Err)
+    }
+
+    pub(super) fn admit(&self, dir: &Path, supply: &Supply<'_>) -> Result<(), RecoveryError> {
+        let refused = |refusal: crate::restore::guard::Refusal| {
+            RecoveryError::usage(format!("{refusal}; {}", refusal.remedy()))
+        };
+        supply.guards.protected.admit_place(dir).map_err(refused)?;
+        if let Some(store) = supply.guards.protected.store_inside(dir) {
+            return Err(RecoveryError::usage(format!(
+                "the repository {} is inside {}, whose contents are replaced: move it out, or name another directory",
+                shown(&store),
+                shown(dir)
+            )));
+        }
+        // A cluster that was set aside there is no part of the original any more.
+        let is_within = |own: &PathBuf| {
+            dir.strip_prefix(real(own)).is_ok_and(|rest| !rest.to_string_lossy().starts_with(UNSAVED))
+        };
+        if !self.is_in_place && self.layout.directories().iter().any(|own| own.exists() && is_within(own)) {
+            return Err(of_original(dir));
+        }
+        Ok(())
+    }
+
+    /// Checks a place outside the data directory.
+    pub(super) fn admit_apart(&self, place: &Place, supply: &Supply<'_>) -> Result<(), RecoveryError> {
+        let dir = &place.dir;
+        self.admit(&place.only.iter().fold(dir.clone(), |dir, only| dir.join(only)), supply)?;
+        if place.contents().is_empty() {
+            return Ok(());
+        }
+        if let Some(pid) = server_in(dir) {
+            return Err(running(dir, pid));
+        }
+        let is_linked = self.old_links.values().any(|old| old == dir) || dir.starts_with(&self.data.dir);
+        let is_log = place.only.is_some() || exists(&dir.join("archive_status")) || self.is_unfinished();
+        // What has outlived the data directory is the original's too.
+        let is_left = self.is_in_place
+            && (!self.is_delta() || !self.has_cluster() || self.is_unused() || self.is_unfinished());
+        let is_allowed = matches!(self.recovery.occupant, Occupant::SetAside | Occupant::Overwrite);
+        match () {
+            () if is_linked && self.may_replace() || is_left && is_log && is_allowed => Ok(()),
+            () if is_left && is_log => {
+                let text = format!("{} is not empty: it holds a part of a cluster", shown(dir));
+                Err(RecoveryError::failed(text).because(Cause::Exists))
+            }
+            () => Err(RecoveryError::failed(format!(
+                "{} holds files that are not those of the cluster in {}: move them away, or name another place with --map",
+                shown(dir),
+                shown(&self.data.dir)
+            ))),
+        }
+    }
+
+    pub(super) fn expect_room(&self, supply: &Supply<'_>) -> Result<(), RecoveryError> {
+        let mut needs: BTreeMap<u64, (&Path, u64, u64)> = BTreeMap::new();
+        for file in supply
+            .dump
+            .files
+            .iter()
+            .filter(|file| [PLACE, TAR].contains(&file.role.as_str()) && !self.is_delta())
+        {
+            let home = file.subject.parse().ok().and_then(|oid| self.homes.get(&oid));
+            let dir = home.map_or(&self.data.dir, |home| &home.dir);
+            let Some(room) = dir.ancestors().find_map(|above| space::free(above).ok()) else { continue };
+            needs.entry(room.device).or_insert((dir, room.bytes, 0)).2 += file.bytes;
+        }
+        let Some((dir, free, needed)) = needs.into_values().find(|(_, free, needed)| free < needed) else {
+            return Ok(());
+        };
+        let delta = if self.has_cluster() { "; --delta needs no room for a second cluster" } else { "" };
+        let (needed, free) = (format::size(needed), format::size(free));
+        Err(RecoveryError::failed(format!(
+            "there is no room in {}: the cluster needs {needed}, and {free} are free{delta}",
+            shown(dir)
+        )))
+    }
+}
+
+fn running(dir: &Path, pid: u32) -> RecoveryError {
+    RecoveryError::failed(format!(
+        "a server is running in {}, as process {pid}: stop it first, or name another directory",
+        shown(dir)
+    ))
+}
+
+pub(super) fn of_original(dir: &Path) -> RecoveryError {
+    RecoveryError::usage(format!(
+        "{} is a place of the original cluster, which a copy must not touch",
+        shown(dir)
+    ))
+}
