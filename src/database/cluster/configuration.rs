@@ -89,6 +89,22 @@ fn lists(file: &Path, text: &[u8]) -> Vec<(String, PathBuf)> {
     names.map(|name| (name.to_owned(), beside(file, name))).collect()
 }
 
+/// `line` with the list `old` called `new`.
+fn renamed(line: &[u8], old: &str, new: &str) -> Vec<u8> {
+    let ends = |byte: &u8| b" \t,#\r\n".contains(byte);
+    let word = |word: &[u8]| match word.strip_prefix(format!("@{old}").as_bytes()) {
+        Some(end) if end.iter().all(ends) => [b"@", new.as_bytes(), end].concat(),
+        _ => word.to_vec(),
+    };
+    line.split_inclusive(ends).flat_map(word).collect()
+}
+
+/// A name in the data directory for the file at `path`.
+fn flat(path: &Path) -> String {
+    let letter = |letter: char| if letter.is_alphanumeric() || letter == '.' { letter } else { '-' };
+    format!("list{}", path.to_string_lossy().chars().map(letter).collect::<String>())
+}
+
 fn beside(file: &Path, name: &str) -> PathBuf {
     joined(file.parent().unwrap_or(file), name)
 }
@@ -149,18 +165,15 @@ impl Configuration {
         into: &mut BTreeMap<PathBuf, Vec<u8>>,
     ) {
         let (true, Ok(name)) = (self.files.contains_key(file), place.strip_prefix(data)) else { return };
-        let text = self.expanded(file, file == place, data, depth, into);
-        for (list, path) in lists(file, &text).into_iter().filter(|(list, _)| !leaves(list)) {
-            into.extend(self.files.get(&path).map(|names| (name.with_file_name(list), names.clone())));
-        }
+        let text = self.expanded(file, place, data, depth, into);
         into.insert(name.to_owned(), without(&text, names_place));
     }
 
-    /// The text of `file`, with its includes written out unless they and the file stay where they are.
+    /// The text of `file` for `place`, with its includes written out unless they and the file stay where they are.
     fn expanded(
         &self,
         file: &Path,
-        stays: bool,
+        place: &Path,
         data: &Path,
         depth: usize,
         into: &mut BTreeMap<PathBuf, Vec<u8>>,
@@ -177,16 +190,25 @@ impl Configuration {
                 _ => **other == path,
             };
             if !["include", "include_if_exists", "include_dir"].contains(&name.as_str()) {
-                push(&mut text, "", line);
+                let mut line = line.to_vec();
+                for (list, path) in lists(file, &line).into_iter().filter(|_| depth < DEPTH_MAX) {
+                    let stays = file == place && !leaves(&list);
+                    let name = if stays { list.clone() } else { flat(&path) };
+                    self.gather(&path, &beside(place, &name), data, depth + 1, into);
+                    if self.files.contains_key(&path) {
+                        line = renamed(&line, &list, &name);
+                    }
+                }
+                push(&mut text, "", &line);
                 continue;
             }
-            let both_stay = stays && !leaves(&value);
+            let both_stay = file == place && !leaves(&value);
             push(&mut text, if both_stay { "" } else { "# follows here: " }, line);
             for other in self.files.keys().filter(is_meant).filter(|_| depth < DEPTH_MAX) {
                 if both_stay {
                     self.gather(other, other, data, depth + 1, into);
                 } else {
-                    text.extend(self.expanded(other, false, data, depth + 1, into));
+                    text.extend(self.expanded(other, place, data, depth + 1, into));
                 }
             }
         }
@@ -244,12 +266,19 @@ mod tests {
                 ("/etc/pg/conf.d/1.conf", "include '../../b'\ninclude_if_exists 'none'"),
                 ("/etc/pg/conf.d/1.conf.old", "never = 1"),
                 ("/etc/b", "b = 2"),
-                ("/etc/pg/pg_hba.conf", "local all @admins peer"),
-                ("/etc/pg/admins", "ann"),
+                ("/etc/pg/pg_hba.conf", "local all @admins peer\ninclude hba/more"),
+                ("/etc/pg/hba/more", "local all @../admins,@none trust"),
+                ("/etc/pg/admins", "ann, @/etc/guests"),
+                ("/etc/guests", "bob"),
             ],
         );
         assert_eq!(found["postgresql.conf"], "a = 1; b = 2; c = 3; d = 4");
-        assert_eq!((&*found["pg_hba.conf"], &*found["admins"]), ("local all @admins peer", "ann"));
+        let rules = "local all @list-etc-pg-admins peer; local all @list-etc-pg-admins,@none trust";
+        assert_eq!(found["pg_hba.conf"], rules);
+        assert_eq!(
+            (&*found["list-etc-pg-admins"], &*found["list-etc-guests"]),
+            ("ann, @list-etc-guests", "bob")
+        );
     }
 
     #[test]
