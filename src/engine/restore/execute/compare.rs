@@ -1,8 +1,8 @@
 //! Updates existing files: keeps the parts that already match, and fetches only the rest.
 //!
-//! A chunk at its expected offset is recognised by its hash. To find chunks that have moved, the old file is
-//! run through the repository's chunker. A small file, or one whose chunks have moved, is written to a
-//! temporary file that replaces it when complete; a large file is updated in place.
+//! A chunk at its expected offset is recognised by its hash; all threads share that work in a large file. To find
+//! chunks that have moved, the old file is run through the repository's chunker. A small file, or one whose chunks
+//! have moved, is written to a temporary file that replaces it when complete; a large file is updated in place.
 
 use std::collections::{HashMap, HashSet};
 use std::fs::File;
@@ -29,6 +29,9 @@ use crate::sys::target::{TargetDir, content};
 /// Smaller files are replaced via a temporary file, which is cheap and never leaves a partial update.
 const IN_PLACE_MIN_BYTES: u64 = 16 << 20;
 
+/// Chunks of a large file that one thread compares at a time.
+const RUN_CHUNKS: usize = 64;
+
 /// Marks the placements that must still be fetched; `None` means all.
 pub type WantedList = Option<Vec<AtomicBool>>;
 
@@ -48,6 +51,7 @@ impl Run<'_> {
         let changes = |want: &Placement| items.get(want.item).changes_contents();
         let wanted: Vec<AtomicBool> =
             items.placements().iter().map(|want| AtomicBool::new(changes(want))).collect();
+        self.find_at_home(&updates, &wanted);
         let start = || self.dirs();
         parallel::for_each(self.workers, updates.len(), 1, start, |dirs, at| {
             let number = updates[at];
@@ -70,6 +74,30 @@ impl Run<'_> {
         Some(wanted)
     }
 
+    /// Takes the chunks that the large files among `updates` have at their offsets out of `wanted`.
+    fn find_at_home(&self, updates: &[u32], wanted: &[AtomicBool]) {
+        let items = &self.plan.items;
+        let runs = |number: &u32| {
+            let (number, count) = (*number, items.placements_of(*number).1.len());
+            (0..count).step_by(RUN_CHUNKS).map(move |at| (number, at..count.min(at + RUN_CHUNKS)))
+        };
+        let runs: Vec<_> =
+            updates.iter().filter(|number| is_large(items.get(**number))).flat_map(runs).collect();
+        let start = || (self.dirs(), Vec::new());
+        parallel::for_each(self.workers, runs.len(), 1, start, |(dirs, buffer), at| {
+            let (number, run) = runs[at].clone();
+            let ((first, placements), holes) = (items.placements_of(number), items.holes(number));
+            let dir = dirs.get(items.get(number).parent);
+            let old = dir.and_then(|dir| dir.handle().open_regular_child(items.name(number))).ok();
+            for at in run {
+                let is_home =
+                    |(old, _): &(File, Stat)| has_chunk(self.source, old, &placements[at], holes, buffer);
+                wanted[first + at].store(!old.as_ref().is_some_and(is_home), Ordering::Relaxed);
+            }
+            !self.stopped()
+        });
+    }
+
     fn compare_file(&self, dir: &TargetDir, number: u32, wanted: &[AtomicBool]) -> SysResult<()> {
         let items = &self.plan.items;
         let (item, name) = (items.get(number), items.name(number));
@@ -77,12 +105,26 @@ impl Run<'_> {
         let holes = items.holes(number);
         let Ok((old, stat)) = dir.handle().open_regular_child(name) else {
             // An unreadable file can still be replaced.
+            wanted[first..first + placements.len()]
+                .iter()
+                .for_each(|want| want.store(true, Ordering::Relaxed));
             self.set_way(number, WriteMode::Beside);
             return self.finish_if_whole(dir, number, &[]);
         };
         let mut reader = Reader { run: self, file: &old, size: stat.size, buffer: Vec::new() };
-        let mut found: Vec<Option<Place>> =
-            placements.iter().map(|want| reader.is_in_place(want, holes).then_some(Place::Home)).collect();
+        let is_home = |(want, is_wanted): (&Placement, &AtomicBool)| {
+            if is_large(item) {
+                !is_wanted.swap(true, Ordering::Relaxed)
+            } else {
+                reader.is_in_place(want, holes)
+            }
+        };
+        let mut found: Vec<Option<Place>> = placements
+            .iter()
+            .zip(&wanted[first..])
+            .map(is_home)
+            .map(|is| is.then_some(Place::Home))
+            .collect();
         let is_whole = found.iter().all(Option::is_some);
         if is_whole && stat.size == item.size && has_holes(&old, &stat, holes) {
             wanted[first..first + placements.len()]
@@ -103,7 +145,10 @@ impl Run<'_> {
             self.count_matching(number);
             return Ok(());
         }
-        if !is_whole && holes.is_empty() {
+        // An update in place has no use for moved chunks, so the search is spared if no outcome would change the way.
+        let at_best: Vec<Option<Place>> = found.iter().map(|place| place.or(Some(Place::Moved(0)))).collect();
+        let may_gain = choose_way(&stat, item, is_whole, placements, &at_best) != WriteMode::InPlace;
+        if !is_whole && holes.is_empty() && (may_gain || is_running(dir, name)) {
             reader.find_moved(placements, &mut found);
         }
         let mut way = choose_way(&stat, item, is_whole, placements, &found);
@@ -216,6 +261,10 @@ fn is_running(dir: &TargetDir, name: &[u8]) -> bool {
     opened.is_err_and(|error| error.io_kind() == io::ErrorKind::ExecutableFileBusy)
 }
 
+fn is_large(item: &Item) -> bool {
+    item.size >= IN_PLACE_MIN_BYTES
+}
+
 fn choose_way(
     stat: &Stat,
     item: &Item,
@@ -237,7 +286,7 @@ fn choose_way(
         // Replace the file: either it is not writable, or it has hard links that may be separate files in the
         // snapshot.
         WriteMode::Beside
-    } else if is_whole || item.keeps_links || (item.size >= IN_PLACE_MIN_BYTES && home >= moved && home > 0) {
+    } else if is_whole || item.keeps_links || (is_large(item) && home >= moved && home > 0) {
         WriteMode::InPlace
     } else {
         WriteMode::Beside

@@ -92,13 +92,13 @@ pub fn has_chunk(
     holes: &[Hole],
     buffer: &mut Vec<u8>,
 ) -> bool {
-    buffer.clear();
+    buffer.resize(placement.len as usize, 0);
+    let mut start = 0;
     for (offset, len) in segments(holes, placement.content_at, u64::from(placement.len)) {
-        let start = buffer.len();
-        buffer.resize(start + len as usize, 0);
-        if content::read_exact_at(file, &mut buffer[start..], offset).is_err() {
+        if content::read_exact_at(file, &mut buffer[start..start + len as usize], offset).is_err() {
             return false;
         }
+        start += len as usize;
     }
     source.chunk_id(buffer) == placement.id
 }
