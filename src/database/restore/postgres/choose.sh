@@ -8,6 +8,13 @@ tables_called() {
     sed -n 's/^\([0-9]*\); 1259 [0-9]* TABLE .*/\1/p'
 }
 
+# verbosely OPTION...: prints the dump with the comments that tell its entries apart. The running commentary is
+# shown only after a failure.
+verbosely() {
+  { said=$("${bin}pg_restore" --verbose "$@" "$DUMP" 2>&1 >&6); } 6>&1 ||
+    fail 1 "pg_restore has ended with status $?: $(printf '%s\n' "$said" | tail -n 3)"
+}
+
 unquoted() { printf '%s' "$1" | sed '/^".*"$/{s/^"//;s/"$//;s/""/"/g;}'; }
 
 # choose TABLE...: marks each entry in $marked as one of these.
@@ -18,7 +25,7 @@ unquoted() { printf '%s' "$1" | sed '/^".*"$/{s/^"//;s/"$//;s/""/"/g;}'; }
 #   needed   something that they are made with, such as a type, a function or a schema
 # A line has the mark, the id of the entry that it belongs to, a literal of its name, and the entry.
 choose() {
-  definitions=$("${bin}pg_restore" --verbose --schema-only --file=- "$DUMP" 2> /dev/null) || exit 1
+  definitions=$(verbosely --schema-only --file=-) || exit 1
   encoding=$(printf '%s\n' "$definitions" |
     sed -n "1,60s/^SET client_encoding = '\(.*\)';\$/\1/p" | sed 's/^WIN/CP/;y/_/-/')
   roots=
@@ -34,7 +41,7 @@ choose() {
     esac
     roots="$roots $ids"
   done
-  entries=$("${bin}pg_restore" --list --verbose "$DUMP" 2> /dev/null) || exit 1
+  entries=$(verbosely --list) || exit 1
   marked=$({ printf '%s\n' "$definitions" | sed 's/^/=/'; printf '%s\n' "$entries"; } |
     awk -v q="'" -v roots="$roots" '
     function is(id, types) { return entry[id] ~ "^(" types ") " }
