@@ -64,6 +64,26 @@ fn the_zoo_of_sqlite_comes_back_whole_beside_itself_and_table_by_table() {
 }
 
 #[test]
+fn a_missing_tokenizer_is_no_damage_for_a_new_sqlite() {
+    let Ok(bin) = std::env::var("LIFEBOAT_TEST_SQLITE") else {
+        return crate::skip::skip("LIFEBOAT_TEST_SQLITE does not say where sqlite3 3.53 is");
+    };
+    if !are_there(&["sqlite3"]) {
+        return;
+    }
+    let world = World::new();
+    let file = world.path("app.db");
+    ask(&file, ZOO);
+    configure(&world, &format!("engine = 'sqlite'\npath = {file:?}\nbin_dir = {bin:?}"));
+    for words in [&["backup", "db"][..], &["database", "restore", "main", "--as=copy.db", "--bin-dir", &bin]]
+    {
+        let done = run(&world, words);
+        assert_eq!(done.status, Some(0), "{done:?}");
+    }
+    assert_eq!(ask(&world.path("copy.db"), STATE), ask(&file, STATE));
+}
+
+#[test]
 fn the_files_of_a_busy_database_that_is_dumped_make_nothing_partial() {
     if !are_there(&["sqlite3"]) {
         return;
