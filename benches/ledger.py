@@ -50,6 +50,9 @@ class Shape:
     raises_settings: bool
     fails_over: bool
     ending: str
+    drops_database: bool
+    # Only a delta can replace a cluster with a mount point inside.
+    has_mounted_base: bool
 
     @staticmethod
     def draw(dice: random.Random, programs: Path) -> "Shape":
@@ -66,6 +69,8 @@ class Shape:
             raises_settings=dice.random() < 0.6,
             fails_over=not is_tar and dice.random() < 0.35,
             ending=dice.choice(["replace", "loss", "loss-of-data"] + ([] if is_tar else ["delta", "delta"])),
+            drops_database=dice.random() < 0.5,
+            has_mounted_base=dice.random() < 0.6,
         )
 
 
@@ -75,7 +80,7 @@ class Moment:
 
     time: str
     position: str
-    
+    databases: frozenset[str]
     tables: dict[str, frozenset[int]]
     prepared: frozenset[str]
 
@@ -88,6 +93,7 @@ class Machine:
         self.env = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "TZ": "UTC", "HOME": str(work), "PGUSER": "postgres"}
         self.env |= {"LIFEBOAT_CONFIG": str(work / "lifeboat.toml"), "AWS_EC2_METADATA_DISABLED": "true"}
         self.running: set[Path] = set()
+        self.mounts: list[Path] = []
         work.chmod(0o755)
         self.directory(self.pg)
 
@@ -95,6 +101,15 @@ class Machine:
         path.mkdir(mode=0o700)
         os.chown(path, ACCOUNT.pw_uid, ACCOUNT.pw_gid)
         return path
+
+    def mount(self, path: Path) -> bool:
+        """Moves the directory `path` to a file system of its own; False if mounting is not allowed here."""
+        old = path.rename(self.work / "moved")
+        if self.attempt("mount", "-t", "tmpfs", "ledger", self.directory(path), as_root=True).returncode == 0:
+            self.mounts.append(path)
+        self.run("cp", "-aT", old, path, as_root=True)
+        shutil.rmtree(old)
+        return path in self.mounts
 
     def attempt(self, *words: object, as_root: bool = False) -> Done:
         user, group = (0, 0) if as_root else (ACCOUNT.pw_uid, ACCOUNT.pw_gid)
@@ -149,7 +164,10 @@ class Client:
         self.tables: dict[str, frozenset[int]] = {}
         self.prepared: dict[str, frozenset[int]] = {}
         self.spaces = ["pg_default"]
+        self.databases = {"postgres"}
         self.moments: list[Moment] = []
+        # The last moments before a statement that takes effect ahead of its commit.
+        self.brinks: list[Moment] = []
         self.may_prepare, self.count = False, 0
         self.psql: subprocess.Popen[str] | None = None
 
@@ -177,7 +195,7 @@ class Client:
 
     def note(self) -> None:
         when, position = self.ask("SELECT clock_timestamp(), pg_current_wal_insert_lsn()").split("|")
-        self.moments.append(Moment(when, position, dict(self.tables), frozenset(self.prepared)))
+        self.moments.append(Moment(when, position, frozenset(self.databases), dict(self.tables), frozenset(self.prepared)))
 
     def rows(self, table: str) -> tuple[frozenset[int], str]:
         first = self.count + 1
@@ -195,6 +213,15 @@ class Client:
         self.spaces.append(directory.name)
         self.create(f"in_{directory.name}", directory.name)
         self.insert(f"in_{directory.name}")
+
+    def create_and_drop_database(self) -> None:
+        self.ask("CREATE DATABASE side")
+        self.databases.add("side")
+        self.steps(5)
+        self.brinks.append(self.moments[-1])
+        self.ask("DROP DATABASE side")
+        self.databases.remove("side")
+        self.note()
 
     def insert(self, table: str) -> None:
         ids, statement = self.rows(table)
@@ -302,6 +329,8 @@ class Story:
         with open(own, "a") as file:
             file.write(settings)
         own.chmod(0o644)
+        if shape.has_mounted_base and shape.ending == "delta":
+            self.tally["mount points"] += machine.mount(self.data / "base")
         self.start()
         self.client.create("ledger", "pg_default")
         for number in range(shape.tablespaces_before):
@@ -362,6 +391,8 @@ class Story:
             time.sleep(dice.uniform(0.1, 0.5))
             client.add_tablespace(machine.pg / f"late{number}")
             backup.join()
+        if shape.drops_database:
+            client.create_and_drop_database()
         if shape.raises_settings:
             self.raise_settings()
         client.steps(20)
@@ -440,6 +471,11 @@ class Story:
         if (tables, prepared) != (moment.tables, moment.prepared):
             counts = [{name: len(ids) for name, ids in one.items()} for one in (tables, moment.tables)]
             raise Wrong(f"{data} has {counts[0]} and {set(prepared)}, not {counts[1]} and {set(moment.prepared)}")
+        databases = frozenset(sql(data, "SELECT datname FROM pg_database WHERE NOT datistemplate").split())
+        if databases != moment.databases:
+            raise Wrong(f"{data} has the databases {set(databases)}, not {set(moment.databases)}")
+        if "side" in databases:
+            sql(data, "\\connect side", "SELECT count(*) FROM pg_proc")
         if (amcheck := self.shape.bin / "pg_amcheck").exists():
             words = ("--install-missing", "--heapallindexed", "--schema=public", "--table=pg_class", "postgres")
             self.machine.run(amcheck, *self.machine.address(data), *words)
@@ -449,6 +485,9 @@ class Story:
         moments, kind = self.client.moments, self.dice.choice(["time", "time", "time", "position", "latest"])
         is_choosy = self.loses_prepared()
         possible = [moment for moment in moments[self.first : -1] if not (moment.prepared and is_choosy)]
+        if self.dice.random() < 0.3 and (brinks := [one for one in self.client.brinks if one in possible]):
+            possible = brinks
+            self.tally["targets just before DROP DATABASE"] += kind != "latest"
         moment = moments[-1] if kind == "latest" or not possible else self.dice.choice(possible)
         target = "latest" if moment is moments[-1] else moment.time if kind == "time" else moment.position
         # A time alone must find its timeline, unless the old primary has come back.
@@ -520,6 +559,8 @@ def machine_for(args: argparse.Namespace, programs: Path) -> Iterator[Machine]:
     finally:
         for data in list(machine.running):
             machine.stop(data)
+        for path in machine.mounts:
+            machine.attempt("umount", "--lazy", path, as_root=True)
         if not args.keep:
             shutil.rmtree(work)
 
