@@ -254,6 +254,7 @@ def clusters(args: argparse.Namespace, site: Site) -> None:
         measure("later backup", 0, site.lifeboat, "backup", "db")
         measure("later backup", 1, peer, "backup", "--type=incr")
         for tool in (0, 1):
+            warm(site.work, size(site.data))
             for what in ("restore", "delta restore"):
                 measure(what, tool, restore, tool, what != "restore")
                 assert site.sql(total, 5433) == site.sql(total)
@@ -263,6 +264,13 @@ def clusters(args: argparse.Namespace, site: Site) -> None:
     for what, (own, other) in figures.items():
         one, two = statistics.median(own), statistics.median(other)
         print(f"{what}: lifeboat {one:.2f} s, pgBackRest {two:.2f} s, ratio {two / one:.2f}")
+
+
+def warm(directory: Path, mib: float) -> None:
+    """A virtual machine may give idle memory back to its host, and the tool that runs first would pay for fetching it."""
+    with tempfile.TemporaryFile(dir=directory) as file:
+        for _ in range(round(mib)):
+            file.write(bytes(2**20))
 
 
 def size(directory: Path) -> float:
