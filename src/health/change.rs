@@ -41,6 +41,7 @@ pub fn measure(before: Option<&Record>, counts: &Statistics) -> Figures {
         changed_files: Some(changed),
         // Unchanged files are stored again if their packs were lost.
         replaced_bytes: bytes_before
+            .filter(|_| !counts.is_first_of_files)
             .map(|before| if changed == 0 { 0 } else { replaced(before).min(before) }),
         stored_percent: (counts.new_bytes >= COMPRESSED_MIN_BYTES)
             .then(|| counts.stored_bytes.saturating_mul(100) / counts.new_bytes),

@@ -180,6 +180,10 @@ impl<'a> Notes<'a> {
         if is_read { self.read(bytes) } else { self.passed(bytes) }
     }
 
+    pub fn first_of_files(&self) {
+        self.state().statistics.is_first_of_files = true;
+    }
+
     pub fn stream(&self, bytes: u64) {
         let mut state = self.state();
         state.statistics.files_new += 1;

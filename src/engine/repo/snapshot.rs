@@ -291,6 +291,9 @@ pub struct Statistics {
     pub stored_bytes: u64,
     pub packs: u64,
     pub new_chunks: u64,
+    /// True if a server's files were read for the first time. If the job had them before, it was in another form.
+    #[serde(skip)]
+    pub is_first_of_files: bool,
     /// Set if these figures were far from the job's usual ones.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub suspicion: Option<Suspicion>,

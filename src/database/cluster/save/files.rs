@@ -246,6 +246,7 @@ impl Walk<'_, '_> {
         match stat.kind {
             FileKind::File => self.file(dir, name, path, &stat, relation),
             FileKind::Dir if self.apart.iter().any(|apart| apart.is_same_file(&stat)) => Ok(()),
+            FileKind::Dir if self.saving.sink.is_own(&stat) => Ok(()),
             FileKind::Dir => match present(dir.open_child(name))? {
                 Some(child) => self.directory(&child, path, depth + 1),
                 None => Ok(()),

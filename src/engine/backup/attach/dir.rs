@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 use std::io::{self, Read};
+use std::os::unix::fs::MetadataExt as _;
 
 use crate::backup::attach::Setting;
 use crate::backup::attach::memory::{Mark, Memory};
@@ -80,10 +81,14 @@ impl<'t, 'f, 'w> AttachmentDir<'t, 'f, 'w> {
     }
 
     fn memory(&mut self) -> &mut Memory {
-        let (options, repository) = (self.setting.options, self.setting.repository);
+        let Setting { options, repository, notes, .. } = self.setting;
         self.memory.get_or_insert_with(|| {
             let whose = blake3::hash(format!("{:?}", (&options.host, &options.job, &self.base)).as_bytes());
-            Memory::open(repository.state_dir().join("attached").join(&whose.to_hex()[..32]), options.force)
+            let path = repository.state_dir().join("attached").join(&whose.to_hex()[..32]);
+            if !path.exists() {
+                notes.first_of_files();
+            }
+            Memory::open(path, options.force)
         })
     }
 
@@ -158,6 +163,13 @@ impl Sink for AttachmentDir<'_, '_, '_> {
         let (folder, name) = self.place(path, true)?;
         folder.folders.entry(name.to_owned()).or_default().stat = Some(Box::new(stat.clone()));
         Ok(())
+    }
+
+    fn is_own(&self, directory: &Stat) -> bool {
+        let Setting { options, repository, .. } = self.setting;
+        let local = [repository.cache_dir(), repository.state_dir()];
+        let mut own = options.filter.own.iter().chain(&local).filter_map(|path| path.metadata().ok());
+        own.any(|own| (own.dev(), own.ino()) == (directory.dev, directory.ino))
     }
 
     fn put_unchanged(&mut self, path: &[u8], stat: &Stat) -> io::Result<bool> {

@@ -114,6 +114,9 @@ pub trait Sink {
     /// Adds a directory of live files.
     fn put_directory(&mut self, path: &[u8], stat: &Stat) -> io::Result<()>;
 
+    /// True if `directory` is the repository or another of Lifeboat's own, which no backup saves.
+    fn is_own(&self, directory: &Stat) -> bool;
+
     /// Adds a live file without reading it, if the last backup has read it with this very `stat`.
     fn put_unchanged(&mut self, path: &[u8], stat: &Stat) -> io::Result<bool>;
 
