@@ -79,7 +79,7 @@ impl Restore<'_> {
         let title = match &reaches {
             _ if request.is_standby => format!("build a standby in {dir}"),
             Some(reaches) => format!("recover the cluster in {dir} to {reaches}"),
-            None => format!("unpack and verify the cluster in {dir}"),
+            None => format!("restore the cluster in {dir}"),
         };
         let operation = Operation::Recover(Box::new(recovery));
         Ok(vec![Action { repeatable: true, reaches, operation, ..self.place(dir, title, Vec::new()) }])

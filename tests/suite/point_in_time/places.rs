@@ -82,6 +82,35 @@ fn only_what_has_changed_is_read_and_written_and_a_damaged_page_is_named() {
     for _ in 0..2 {
         assert!(pg.ends(3, &["backup", "db"]).stderr.contains("(block 5)"));
     }
+    pg.stop();
+    fs::File::options().write(true).open(&file).unwrap().set_modified(before.modified().unwrap()).unwrap();
+    pg.ends(0, &["database", "restore", "main", "--at", &all[1].1, "--timeline=1", "--replace", "--delta"]);
+    pg.start();
+    assert_eq!(pg.sql("SELECT count(*) FROM still"), "120000");
+}
+
+#[test]
+fn files_after_a_tar_are_no_mass_change_and_hold_no_directory_of_lifeboat() {
+    let Some(mut pg) = Cluster::new(None, "14d") else { return };
+    let (config, cache) = (pg.world.path("lifeboat.toml"), pg.data().join("own-cache"));
+    let job = fs::read_to_string(&config).unwrap();
+    fs::write(&config, format!("{job}options = ['--max-rate=1000M']\n")).unwrap();
+    pg.ends(0, &["backup", "db"]);
+    fs::write(&config, job).unwrap();
+    let mut backup = pg.command(&["backup", "db"]);
+    backup.env("LIFEBOAT_CACHE_DIR", &cache);
+    let run = finish(backup);
+    assert!(run.status == Some(0) && !run.stderr.contains("replaced"), "{run:?}");
+    assert!(!pg.ends(0, &["snapshots"]).stdout.contains("mass change"));
+    let saved = pg.ends(0, &["ls", "--recursive", "latest:/.lifeboat/databases/main/data"]).stdout;
+    assert!(!files_below(&cache).is_empty() && saved.contains("PG_VERSION"));
+    assert!(!saved.contains("own-cache/"), "{saved}");
+
+    pg.write(1);
+    pg.sql("ALTER TABLE ledger SET UNLOGGED");
+    pg.archive();
+    let (rows, report) = pg.recover(&["--at=latest"]);
+    assert!(rows.is_empty() && report.to_string().contains("are empty too"), "{report}");
 }
 
 #[test]

@@ -292,7 +292,8 @@ fn restore(
     let mut options = RestoreOptions::new(to, repository.state_dir());
     options.selection.subpath = Some(format!("{}/{from}", supply.dump.path).into_bytes());
     options.selection.exclude = spared;
-    (options.delete, options.resume, options.overwrite) = (site.is_delta(), false, Overwrite::IfChanged);
+    // A delta may be the remedy for pages that have rotted, which no time stamp shows.
+    (options.delete, options.resume, options.overwrite) = (site.is_delta(), false, Overwrite::Always);
     options.owners.mode = OwnerMode::None;
     if let Some(saved) = site.layout.owner.filter(|_| process::is_root()) {
         options.owners.mode = OwnerMode::Numeric;

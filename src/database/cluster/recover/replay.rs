@@ -7,7 +7,7 @@
 //! The result counts only if the new timeline begins exactly where the log was found to end: PostgreSQL 12 opens
 //! for business wherever the log runs out.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ffi::OsStr;
 use std::fs;
 use std::os::unix::ffi::OsStrExt as _;
@@ -47,6 +47,8 @@ pub struct Replayed {
     pub limits: Limits,
     /// False if the backup's own log was left to the first real start.
     pub has_run: bool,
+    /// True if the log has made a table unlogged, or created such a one.
+    pub has_new_unlogged: bool,
     /// What a server with the default settings needs for segments of this size.
     pub log_sizes: Vec<(&'static str, String)>,
 }
@@ -154,7 +156,7 @@ pub fn replay(
         (site.recovery, site.owner, site.log_stage(), fetched.control.limits);
     let log_sizes = log_sizes(&log_dir);
     let Some(base) = Span::of(supply.dump, supply.snapshot.finished) else {
-        return Ok(Replayed { limits, has_run: false, log_sizes });
+        return Ok(Replayed { limits, has_run: false, has_new_unlogged: false, log_sizes });
     };
     let to_consistency = Stretch {
         system: base.system,
@@ -196,8 +198,9 @@ pub fn replay(
         replaying.provide_for(needs, false)?;
     }
     if recovery.replay.is_none() && watch.hidden.is_empty() {
-        return Ok(Replayed { limits: replaying.limits, has_run: false, log_sizes });
+        return Ok(Replayed { limits: replaying.limits, has_run: false, has_new_unlogged: false, log_sizes });
     }
+    let known = unlogged(replaying.site);
     supply.reading.monitor.event(Event::Stage("replaying the log"));
     let reader = Reader::open(repository, Some(supply.snapshot), supply.trusts_removed_keys)?;
     let interrupt = supply.reading.interrupt;
@@ -242,7 +245,16 @@ pub fn replay(
     });
     replaying.expect_arrived(&run?, &replay)?;
     replaying.clean_up(&hidden)?;
-    Ok(Replayed { limits: replaying.limits, has_run: true, log_sizes })
+    let has_new_unlogged = !unlogged(replaying.site).is_subset(&known);
+    Ok(Replayed { limits: replaying.limits, has_run: true, has_new_unlogged, log_sizes })
+}
+
+/// The file that each unlogged relation is reset to.
+fn unlogged(site: &Site<'_>) -> BTreeSet<PathBuf> {
+    let below = |dir: PathBuf| names(&dir).into_iter().map(move |name| dir.join(name));
+    let spaces = site.homes.values().map(|home| site.stage_of(home).join(&site.layout.version_directory));
+    let files = spaces.chain([site.data.stage.join("base")]).flat_map(below).flat_map(below);
+    files.filter(|file| file.as_os_str().as_bytes().ends_with(b"_init")).collect()
 }
 
 impl Replaying<'_, '_> {

@@ -257,6 +257,11 @@ impl Settled {
                 "{count} prepared at that moment; pg_prepared_xacts shows what to commit or roll back"
             ));
         }
+        if replayed.has_new_unlogged {
+            let text = "unlogged tables that the base backup does not name are empty too; \
+                        pg_class has them with relpersistence = 'u'";
+            self.remarks.push(text.into());
+        }
         if purpose == Purpose::Copy {
             self.add("archive_mode", "off");
         }
