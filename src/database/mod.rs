@@ -1,9 +1,10 @@
 //! Floor 7: databases. It dumps them into a snapshot while they are in use, and loads them again.
 //!
-//! Base backups of PostgreSQL are files, with a recovery of their own: see [`cluster`]. Otherwise, each kind of database has a function that streams the output of the database's own program, uncompressed
-//! so that dumps deduplicate; only SQLite takes a temporary file. The guarantees of each are described at the
-//! top of its file. [`manifest`] is stored with a dump, and contains
-//! the data for checking a restored database; [`restore`] turns an attachment into actions.
+//! Base backups of PostgreSQL are files, with a recovery of their own: see [`cluster`]. Otherwise, each kind of
+//! database has a function that streams the output of the database's own program, uncompressed so that dumps
+//! deduplicate; only SQLite takes a temporary file. The guarantees of each are described at the top of its
+//! file. [`manifest`] is stored with a dump, and contains the data for checking a restored database;
+//! [`restore`] turns an attachment into actions.
 //!
 //! An incomplete dump is never accepted: the stream ends with an error unless the program succeeded, and a
 //! dump that contains an end mark or a checksum must have a valid one.

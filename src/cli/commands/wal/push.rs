@@ -26,9 +26,10 @@ use crate::text::escape;
 
 /// Store a file of the log: PostgreSQL's archive_command
 ///
-/// Exit status 0 means that the file is durable in the repository. Storing the same file again succeeds;
-/// it takes the place of an object that is known to be damaged. Other contents under a name that is taken fail. Files that wait behind this one are stored with it, so
-/// that their own calls end at once. A writer's key is enough.
+/// Exit status 0 means that the file is durable in the repository. Storing the same file again succeeds; it
+/// takes the place of an object that is known to be damaged. Other contents under a name that is taken fail.
+/// Files that wait behind this one are stored with it, so that their own calls end at once. A writer's key is
+/// enough.
 ///
 /// `lifeboat wal setup --apply` gives a server this command, with a key that needs no passphrase.
 #[derive(Clone, Debug, clap::Args)]

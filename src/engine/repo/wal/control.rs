@@ -98,7 +98,6 @@ pub struct Control {
     /// Where the record of the last checkpoint lies.
     pub checkpoint: Lsn,
     pub timeline: u32,
-
     pub limits: Limits,
 }
 
@@ -115,7 +114,6 @@ impl Control {
             catalog_version: number(bytes, 12)?,
             checkpoint: Lsn(u64::from_le_bytes(field(bytes, 32)?)),
             timeline: number(bytes, 48)?,
-
             limits: Limits::at(bytes, test - 28, [test - 36, test - 32, test - 8])?,
         })
     }
