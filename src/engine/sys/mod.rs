@@ -45,6 +45,5 @@ pub mod status_line;
 pub mod table;
 pub mod target;
 pub mod terminal;
-pub mod vectors;
 pub mod watchdog;
 pub mod way;

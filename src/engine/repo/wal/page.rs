@@ -3,7 +3,6 @@
 
 use crate::repo::wal::control::field;
 use crate::repo::wal::name::Lsn;
-use crate::sys::vectors::widely;
 
 const LANES: usize = 32;
 const PRIME: u32 = 16_777_619;
@@ -54,17 +53,12 @@ pub fn is_sound(page: &[u8], number: u32) -> bool {
     head[8..10].fill(0);
     let mut sums = SEEDS;
     mix(&mut sums, &[head]);
-    // The oldest vectors of x86-64 cannot multiply such words.
-    widely(
-        #[inline(always)]
-        || mix(&mut sums, rest),
-    );
+    mix(&mut sums, rest);
     mix(&mut sums, &[[0; 4 * LANES]; 2]);
     let sum = sums.into_iter().fold(number, |all, one| all ^ one) % 65_535 + 1;
     first[8..10] == (sum as u16).to_le_bytes()
 }
 
-#[inline(always)]
 fn mix(sums: &mut [u32; LANES], rows: &[Row]) {
     for row in rows {
         for (sum, word) in sums.iter_mut().zip(row.as_chunks::<4>().0) {
